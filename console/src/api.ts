@@ -30,7 +30,7 @@ export class Refusal extends Error {
   }
 }
 
-/** Resolves when somebody has logged in again: true for the same user, whose work may go on. */
+/** Resolves when the user has logged in again: true for the same user, whose work may continue. */
 type Again = () => Promise<boolean>;
 
 let logInAgain: Again = () => Promise.resolve(false);
@@ -42,9 +42,9 @@ export function whenEnded(again: Again): void {
 
 let warned: (text: string) => void = () => {};
 
-/** Sets what is done with the server's warnings about a change that it has made. Returns how to end that. */
-export function whenWarned(tell: (text: string) => void): () => void {
-  warned = tell;
+/** Sets the handler for warnings that the server returns with a successful change. Returns a function that removes it. */
+export function whenWarned(notify: (text: string) => void): () => void {
+  warned = notify;
   return () => (warned = () => {});
 }
 
@@ -126,7 +126,7 @@ export async function login(username: string, password: string): Promise<void> {
   await send('POST', 'v3/auth/user/login', { username, password });
 }
 
-/** So long a file stays in memory for the browser to save it, ms. */
+/** How long a file stays in memory so that the browser can save it, ms. */
 const SAVED_MS = 60_000;
 
 /**
@@ -164,7 +164,7 @@ export interface Session {
   loginsRequired: boolean;
   /** Set for a user without any role. */
   outsider: { administrators: string[]; lacksGroups: boolean; missingClaim: string | null } | null;
-  /** The company's directory of accounts does not answer. */
+  /** The LDAP server is not responding. */
   companyIsSilent: boolean;
   /** What the login page shows. */
   loginOffer: { withForm: boolean; withProvider: boolean; button: string | null };
@@ -203,7 +203,7 @@ export interface ConfigHit extends ConfigName {
   user: string;
   modifiedMs: number;
   line: { number: number; text: string } | null;
-  /** The text that has this line, with `withText`, unless it is too large. */
+  /** The content that has this line, with `withText`, unless it is too large. */
   content?: string | null;
 }
 
@@ -227,7 +227,7 @@ export interface Side {
   modifiedMs: number;
 }
 
-export interface Difference {
+export interface Diff {
   groupName: string;
   dataId: string;
   from: Side | null;
@@ -239,7 +239,7 @@ export interface Deleted extends ConfigName {
   user: string;
 }
 
-export interface Variant extends ConfigName {
+export interface GrayVersion extends ConfigName {
   md5: string;
   content: string;
   type: string | null;
@@ -264,14 +264,14 @@ export interface HistoryRow extends ConfigName {
   opType: string;
   publishType: string;
   changeMessage?: string;
-  /** MD5 of the row's text; in lists only with `withMd5`, as the next two. */
+  /** MD5 of the row's content; in lists only with `withMd5`, as the next two. */
   md5?: string | null;
   grayName?: string;
-  /** Who has seen a variant. */
+  /** The rule that selected the clients of a gray version. */
   grayRule?: string;
   /** Lists have none of the following. */
   content?: string;
-  /** What the version had beside its text. */
+  /** What the version had beside its content. */
   attributes?: Params;
 }
 
@@ -283,16 +283,16 @@ export interface ServiceHit {
   instances: number;
   /** Those that callers get. */
   healthy: number;
-  /** Unhealthy ones that nobody has taken out of service. */
+  /** Unhealthy instances that are not offline. */
   failing: number;
-  /** Those that were taken out of service. */
+  /** Those that were taken offline. */
   out: number;
   isProtected: boolean;
   /** Its namespace is served by DNS, but no name there means this service. */
   lacksDnsName?: boolean;
 }
 
-/** A service that lost its last instance without being told so: somebody or something has ended it. */
+/** A service whose last instance disappeared without deregistering. */
 export interface Lost {
   namespaceId: string;
   groupName: string;
@@ -314,7 +314,7 @@ export interface Instance {
   enabled: boolean;
   ephemeral: boolean;
   clusterName: string;
-  /** Address of the followed registry where it is registered, for copies. */
+  /** For a synced instance, the address of the remote registry where it is registered. */
   site?: string | null;
   metadata: Record<string, string>;
   /** Last heartbeat of an instance that sends them, ms since 1970. */
@@ -325,7 +325,7 @@ export interface Instance {
   sinceMs?: number | null;
   /** Its connection through a proxy has ended, and it stays until its client returns. */
   isKept?: boolean;
-  /** When it is put back by itself, ms since 1970. */
+  /** When it is brought online by itself, ms since 1970. */
   untilMs?: number | null;
 }
 

@@ -3,7 +3,7 @@ import { useEffect, useRef } from 'react';
 import { useLocation, useNavigate } from 'react-router';
 import { Refusal } from './api';
 import { keepDraftsOf } from './lib/drafts';
-import { Login, LoginAgain, Setup } from './pages/door';
+import { Login, LoginAgain, Setup } from './pages/login';
 import { Pages } from './routes';
 import { SessionContext, useLastSession, useSessionQuery } from './session';
 import { Boundary } from './ui/boundary';
@@ -34,7 +34,7 @@ export function App() {
   const { pathname } = useLocation();
   useEffect(
     () =>
-      // Whatever gets no answer shows at once that the node is away.
+      // A request without a response shows immediately that the node is down.
       client.getQueryCache().subscribe(event => {
         const { state, queryKey } = event.query as Query;
         if (event.type !== 'updated' || event.action.type !== 'error' || queryKey[0] === 'session') return;

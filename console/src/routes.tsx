@@ -39,7 +39,7 @@ const ROUTES = [
 
 const Routed = () => useRoutes(ROUTES);
 
-/** The page of the present address. While a further page is loaded, the router keeps the one before it. */
+/** The page of the present address. While the next page is loaded, the router keeps the one before it. */
 export function Pages() {
   const { pathname } = useLocation();
   const [hasFirst, setHasFirst] = useState(false);

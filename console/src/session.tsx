@@ -18,7 +18,7 @@ export const useRights = (): Rights => new Rights(useSession());
 /** What people call the cluster; without a name, its id. */
 export const clusterOf = (session: Session): string => session.clusterName || session.cluster;
 
-/** When somebody has last touched the page. The server prolongs a session that is used, not one that is only open. */
+/** When the user last interacted with the page. The server extends a session that is used, not one that is only open. */
 let touchedMs = Date.now();
 for (const event of ['pointerdown', 'keydown', 'wheel']) addEventListener(event, () => (touchedMs = Date.now()), { capture: true, passive: true });
 const USED_MS = 60_000;
@@ -86,7 +86,7 @@ export function useReadable(kind?: Kind): Namespace[] {
   return data.filter(one => kinds.some(each => rights.any('r', each, one.namespace)));
 }
 
-/** Asks anew for everything: something was changed. */
+/** Reloads all queries after a change. */
 export function useRefresh(): () => Promise<void> {
   const client = useQueryClient();
   return () => client.invalidateQueries();

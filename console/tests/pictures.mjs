@@ -1,8 +1,8 @@
 // Makes the pictures of docs/console.md from a running server with data and connected applications:
 //   node console/tests/pictures.mjs http://127.0.0.1:8848 PASSWORD NAMESPACE/GROUP/CONFIG NAMESPACE/GROUP/SERVICE NAMESPACE/PROMPT [PICTURE…]
 //
-// PASSWORD is that of the user `nacos`. At least two applications must listen to the config. One of them gets another
-// text for a moment, so no rule may cover it. Another user's proposal must be open. With `BUILT=1`, the page that `npx vite build` has made.
+// PASSWORD is that of the user `nacos`. At least two applications must listen to the config. One of them gets a gray
+// version for a moment, so no rule may cover it. Another user's proposal must be open. With `BUILT=1`, the page that `npx vite build` has made.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { openPage, startBrowser } from './browser/server.mjs';
 
@@ -16,7 +16,7 @@ const change = async page => {
   await page.keyboard.type('# checked by two people\n');
 };
 
-/** By name: the page, and what is done there before the picture. Each returns how to take that back. */
+/** By name: the page, and what is done there before the picture. Each returns how to revert that. */
 const PICTURES = {
   overview: ['', async () => undefined],
   activity: ['activity', async () => undefined],
@@ -34,7 +34,7 @@ const PICTURES = {
     async page => {
       await change(page);
       await page.getByRole('button', { name: 'Start gray release (1 client)' }).click();
-      await page.getByText(/^1 of \d+ clients updated\.$/).waitFor();
+      await page.getByRole('group', { name: 'Gray version' }).getByText('1 client', { exact: true }).waitFor();
       return () => page.getByRole('button', { name: 'Stop gray release' }).click();
     },
   ],

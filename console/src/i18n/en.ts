@@ -1,7 +1,7 @@
 import { configs } from './en/configs';
 import { pages } from './en/pages';
 
-/** English texts are their own keys; here and in `en/` is what one of a thing is called. */
+/** English strings are their own keys. This file and `en/` have the singular forms. */
 export const en: Record<string, string> = Object.fromEntries(
   Object.entries({
     ...configs,

@@ -1,7 +1,7 @@
 import { readFileSync, readdirSync, statSync } from 'node:fs';
 import i18next from 'i18next';
 import { beforeAll, expect, test } from 'vitest';
-import { mistake } from '../lib/check';
+import { findSyntaxIssue } from '../lib/check';
 import { inOwnWords, learnChinese } from './server';
 import { zh } from './zh';
 import { server } from './zh/server';
@@ -119,6 +119,6 @@ test('syntax errors that the browser finds are told in Chinese', () => {
     ['json', '{}}'],
     ['toml', 'a ='],
   ];
-  const told = texts.map(([type, text]) => [text, inOwnWords(mistake(type, text)?.message ?? '')]);
+  const told = texts.map(([type, text]) => [text, inOwnWords(findSyntaxIssue(type, text)?.message ?? '')]);
   expect(told.filter(([, words]) => !/\p{Script=Han}/u.test(words!))).toEqual([]);
 });

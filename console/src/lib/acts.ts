@@ -70,7 +70,7 @@ export const ACTS: Record<string, string> = {
 /** Only administrators get rows with these actions. */
 export const isOfAdministrators = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
 
-/** As much of a row as tells what was done. */
+/** The fields of an audit row that determine its action. */
 type Row = Pick<AuditRow, 'action' | 'target' | 'kind' | 'namespaceId' | 'isEmergency' | 'name' | 'version'>;
 
 /** For rows that name a version. */
@@ -97,7 +97,7 @@ const IN_EMERGENCY: Record<string, string> = {
   'config.remove': say('Emergency deletion'),
 };
 
-/** Rows whose action alone does not tell what was done, by action and target. */
+/** Rows whose action alone does not say what was done, by action and target. */
 const CLEARER: [RegExp, string][] = [
   [/^config\.publish .* variant \S+$/s, say('Gray version published')],
   [/^config\.remove .* variant \S+$/s, say('Gray release stopped')],
@@ -132,7 +132,7 @@ const NOTES: [RegExp, string][] = [
 
 type Note = [string, Record<string, string | number>?];
 
-/** The notes of a row as texts to translate, with their values; without values, what somebody has written. `show` writes a moment. */
+/** The notes of a row as texts to translate, with their values; without values, what the user has written. `show` writes a moment. */
 export function notesOf({ more, notes }: Pick<Target, 'more' | 'notes'>, show: (ms: number) => string): Note[] {
   if (notes) return notes;
   const [, place = '', others = '', changes = ''] = /^((?:variant |cluster |proposal )?[^\s(]\S*)?(?: (and \d+ more))?(?: ?\((.*)\))?$/.exec(more) ?? [];
@@ -162,9 +162,9 @@ export interface Target {
   groupName?: string;
   /** The page of it. */
   path?: string;
-  /** A config, whose difference can be shown. */
+  /** A config, whose diff can be shown. */
   config?: ConfigName;
-  /** The page with the difference and the way back, for an AI entry. */
+  /** For an AI entry, the page with the diff and the rollback. */
   versions?: string;
 }
 

@@ -24,11 +24,11 @@ export interface AiHit extends AiName {
   /** The version that programs get, if one is published. */
   version: string | null;
   description: string | null;
-  /** Somebody has switched the MCP server or skill off. */
+  /** The MCP server or skill is disabled. */
   isOff?: boolean;
 }
 
-/** What stands for each kind in an address. */
+/** The URL segment of each kind. */
 export const AI_PARTS: Record<AiKind, string> = { mcpServer: 'mcp', agent: 'agents', prompt: 'prompts', skill: 'skills' };
 
 /** The list of a kind. */
@@ -38,7 +38,7 @@ export const aiListPath = (kind: AiKind, namespaceId?: string): string =>
 /** The page of an entry. */
 export const aiPath = (kind: AiKind, namespaceId: string, name: string): string => pathOf('ai', AI_PARTS[kind], namespaceId || 'public', name);
 
-/** The versions of an entry, with the difference that one of them has made and the way back. */
+/** The versions page of an entry, with the diff of one version. */
 export const aiVersionsPath = (kind: AiKind, namespaceId: string, name: string, version?: string | null): string =>
   `${aiPath(kind, namespaceId, name)}/versions${version ? `?${new URLSearchParams({ to: version })}` : ''}`;
 

@@ -11,7 +11,7 @@ const normal = (path: string): string => (path.includes('/') ? path : path.repla
 
 type Row = Partial<Record<string, string>>;
 
-/** The row of a config in `.metadata.yml`. All values are texts, also a name such as `0o17`. */
+/** The row of a config in `.metadata.yml`. All values are strings, also a name such as `0o17`. */
 async function rowIn(list: string, group: string, dataId: string): Promise<Row | undefined> {
   const { parse } = await import('yaml');
   const { metadata } = parse(list, { schema: 'failsafe', logLevel: 'error' }) as { metadata?: Row[] };
@@ -25,7 +25,7 @@ function attributesIn(row: Row): Version['attributes'] {
   return { ...Object.fromEntries(others.map(name => [name, row[name] ?? ''])), ...(type && { type }) };
 }
 
-/** The text of a config, and its attributes as far as the file has them. */
+/** The content of a config, and its attributes as far as the file has them. */
 export async function configIn(zip: Blob, group: string, dataId: string): Promise<Version> {
   const files = new Map([...(await readersIn(zip))].map(([path, read]) => [normal(path), read]));
   const paths = [...files.keys()].sort((one, other) => one.split('/').length - other.split('/').length);

@@ -1,4 +1,4 @@
-// The way back from a change of a config: what is published instead.
+// Rolling back a config change: finds the version to publish instead.
 
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../api';
 import { attributesThen } from './attributes';
@@ -7,15 +7,15 @@ import { type Change, changeOf, changedAttributes } from './release';
 import { replaced } from './rolled';
 import { version } from './versions';
 
-/** Rows of the history that are searched; the server gives no more at once. */
+/** Rows of the history that are searched; the server returns no more in one page. */
 const ROWS_MAX = 500;
 
 export interface Way {
-  /** To the text from before. If there was none, the config is deleted. */
+  /** To the content from before. If there was none, the config is deleted. */
   change: Change;
-  /** Changes after that one. They are taken back, too. */
+  /** The number of later changes, which are reverted too. */
   later: number;
-  /** The row with which that text was published, if the history has it. */
+  /** The row with which that content was published, if the history has it. */
   target: HistoryRow | undefined;
   rights: ConfigRights;
 }
@@ -23,14 +23,14 @@ export interface Way {
 /** The config is already what this way would make of it. */
 export const isBack = ({ change }: Way): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
 
-/** The version before the published one. After a roll-back, that is the one before the text that was published again. */
+/** The version before the published one. After a roll-back, that is the one before the content that was published again. */
 function before(formal: HistoryRow[], publishedMd5: string): HistoryRow | undefined {
   const mistakes = replaced(formal, publishedMd5);
   const [next, other] = formal.slice(1).filter(one => !mistakes.has(one.id));
   return mistakes.size > 0 ? (other ?? next) : next;
 }
 
-/** The way back from the last change, or from the one at a moment of the audit. `null`: there is none. */
+/** The rollback of the last change, or of the change at the time of an audit row. `null`: there is none. */
 export async function wayBack(config: ConfigName, atMs?: number): Promise<Way | null> {
   const name = nameOf(config);
   const [now, { pageItems }, rights] = await Promise.all([
@@ -49,7 +49,7 @@ export async function wayBack(config: ConfigName, atMs?: number): Promise<Way | 
   const row = formal[at];
   if (!row) return null;
   const isNew = row.opType.trim() === 'I';
-  // Of an update or a deletion, the row has the text from before.
+  // Of an update or a deletion, the row has the content from before.
   const found = isNew ? row : await get<HistoryRow>('v3/console/cs/history', { ...name, nid: row.id });
   const change = changeOf(name, now, isNew ? null : (found.content ?? ''), attributesThen(found, now));
   return { change, later: at, target: isNew ? undefined : formal[at + 1], rights };

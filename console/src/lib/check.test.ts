@@ -1,28 +1,28 @@
 import { expect, test } from 'vitest';
-import { formatted, mistake } from './check';
+import { findSyntaxIssue, formatted } from './check';
 
 test('texts are checked by the rules of their type', () => {
-  expect(mistake('json', '{"a": 1}')).toBeNull();
-  expect(mistake('json', '{"a": }')).not.toBeNull();
-  expect(mistake('yaml', 'a: 1\n---\nb: [1, 2]\n')).toBeNull();
-  expect(mistake('yaml', 'a: 1\nb: [1\nc: 2')?.line).toBe(3);
-  expect(mistake('toml', 'a = 1')).toBeNull();
-  expect(mistake('toml', 'a = 1\nb = ')).toEqual({ message: 'Invalid TOML document: invalid value', line: 2 });
-  expect(mistake('properties', 'anything goes')).toBeNull();
+  expect(findSyntaxIssue('json', '{"a": 1}')).toBeNull();
+  expect(findSyntaxIssue('json', '{"a": }')).not.toBeNull();
+  expect(findSyntaxIssue('yaml', 'a: 1\n---\nb: [1, 2]\n')).toBeNull();
+  expect(findSyntaxIssue('yaml', 'a: 1\nb: [1\nc: 2')?.line).toBe(3);
+  expect(findSyntaxIssue('toml', 'a = 1')).toBeNull();
+  expect(findSyntaxIssue('toml', 'a = 1\nb = ')).toEqual({ message: 'Invalid TOML document: invalid value', line: 2 });
+  expect(findSyntaxIssue('properties', 'anything goes')).toBeNull();
 });
 
 test('JSON may have comments, and formatting does not drop them', () => {
   const text = '// a "b\n{"url": "http://c/*\\"", /* d */ "e": 1}';
-  expect(mistake('json', text)).toBeNull();
+  expect(findSyntaxIssue('json', text)).toBeNull();
   expect(formatted('json', text)).toBeNull();
   expect(formatted('json', '["//"]')).toBe('[\n  "//"\n]\n');
-  for (const wrong of ['[1] /*/', '[1/**/2]', '[1,]']) expect(mistake('json', wrong)).not.toBeNull();
+  for (const wrong of ['[1] /*/', '[1/**/2]', '[1,]']) expect(findSyntaxIssue('json', wrong)).not.toBeNull();
 });
 
 test('a key that stands twice in a map is a mistake', () => {
-  expect(mistake('yaml', 'a:\n  b: 1\n  c: {d: 1}\n  b: 2\n')).toEqual({ message: 'Map keys must be unique: b', line: 4 });
-  expect(mistake('yaml', 'a: 1\nlist:\n  - b: 1\n  - b: 2\n    b: 3\n')?.line).toBe(5);
-  expect(mistake('yaml', 'a: {b: 1}\nc: {b: 1}\n---\na: 1\n')).toBeNull();
+  expect(findSyntaxIssue('yaml', 'a:\n  b: 1\n  c: {d: 1}\n  b: 2\n')).toEqual({ message: 'Map keys must be unique: b', line: 4 });
+  expect(findSyntaxIssue('yaml', 'a: 1\nlist:\n  - b: 1\n  - b: 2\n    b: 3\n')?.line).toBe(5);
+  expect(findSyntaxIssue('yaml', 'a: {b: 1}\nc: {b: 1}\n---\na: 1\n')).toBeNull();
 });
 
 test('only what can be read is formatted', () => {

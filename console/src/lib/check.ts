@@ -2,12 +2,12 @@
 
 import { parse as parseToml } from 'smol-toml';
 import { type Document, isScalar, parseAllDocuments, visit } from 'yaml';
-import type { Mistake } from './checker';
+import type { SyntaxIssue } from './checker';
 
 const lineAt = (text: string, offset: number): number => text.slice(0, offset).split('\n').length;
 
 /** The first syntax error of a text; `null`: none, or its type has no rules. */
-export function mistake(type: string, text: string): Mistake | null {
+export function findSyntaxIssue(type: string, text: string): SyntaxIssue | null {
   if (text.trim() === '') return null;
   try {
     if (type === 'json') JSON.parse(withoutComments(text));
@@ -28,7 +28,7 @@ const withoutComments = (text: string): string =>
     found.startsWith('//') || /^\/\*[^]*\*\/$/.test(found) ? found.replace(/[^\n]/g, ' ') : found,
   );
 
-function ofYaml(text: string): Mistake | null {
+function ofYaml(text: string): SyntaxIssue | null {
   const documents = parse(text);
   for (const { errors } of documents) {
     if (errors[0]) return { message: errors[0].message, line: lineAt(text, errors[0].pos[0]) };
@@ -64,7 +64,7 @@ function repeatedKey(document: Document): { key: string; offset: number } | null
 
 /** The text, formatted; `null`: it has a syntax error, or its type is left as it is. */
 export function formatted(type: string, text: string): string | null {
-  if (mistake(type, text) !== null) return null;
+  if (findSyntaxIssue(type, text) !== null) return null;
   // Formatting would drop the comments.
   if (type === 'json' && withoutComments(text) !== text) return null;
   if (type === 'json') return `${JSON.stringify(JSON.parse(text), null, 2)}\n`;

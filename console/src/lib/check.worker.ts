@@ -1,6 +1,6 @@
-// Parses texts beside the page, so that nobody waits for it while typing.
+// Parses content off the main thread, so that typing is not delayed.
 
-import { formatted, mistake } from './check';
+import { findSyntaxIssue, formatted } from './check';
 
 export interface Job {
   work: 'check' | 'format';
@@ -9,5 +9,5 @@ export interface Job {
 }
 
 addEventListener('message', ({ data }: MessageEvent<Job>) => {
-  postMessage(data.work === 'check' ? mistake(data.type, data.text) : formatted(data.type, data.text));
+  postMessage(data.work === 'check' ? findSyntaxIssue(data.type, data.text) : formatted(data.type, data.text));
 });

@@ -17,7 +17,7 @@ export function syntaxOf(type: string, dataId: string, hasKey = false): string {
 
 export const canFormat = (type: string): boolean => type === 'json' || type === 'yaml';
 
-export interface Mistake {
+export interface SyntaxIssue {
   message: string;
   /** From 1; `null`: not known. */
   line: number | null;
@@ -69,19 +69,19 @@ function run(job: Job): Promise<unknown> {
 }
 
 /** The first syntax error of a text. */
-export async function check(type: string, text: string): Promise<Mistake | null> {
+export async function check(type: string, text: string): Promise<SyntaxIssue | null> {
   // Workers have no parser for XML; the one of the page is quick.
   if (type === 'xml') return ofXml(text);
   if (!canCheck(type) || text.trim() === '') return null;
-  return (await run({ work: 'check', type, text })) as Mistake | null;
+  return (await run({ work: 'check', type, text })) as SyntaxIssue | null;
 }
 
 export const format = async (type: string, text: string): Promise<string | null> => (await run({ work: 'format', type, text })) as string | null;
 
-function ofXml(text: string): Mistake | null {
+function ofXml(text: string): SyntaxIssue | null {
   const error = new DOMParser().parseFromString(text, 'application/xml').querySelector('parsererror');
   if (!error) return null;
-  // Chromium puts two sentences for readers of the document around it.
+  // Chromium wraps the error in two sentences of its own.
   const [, line, message] = /line (\d+)[^:]*: ([^\n]*)/.exec(error.textContent) ?? [];
   return { message: message?.replace(/Below is a rendering.*$/, '') ?? error.textContent, line: line ? Number(line) : null };
 }

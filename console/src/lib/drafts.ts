@@ -1,11 +1,11 @@
-// Unpublished texts, kept on this computer until they are published or discarded, or their author logs out. A session
+// Drafts, kept on this computer until they are published or discarded, or their author logs out. A session
 // that has merely expired leaves them.
 //
 // Each tab has its own draft of a config, so that two tabs with the same config do not overwrite each other. A tab
 // reads it back from `sessionStorage`, which survives a reload. `localStorage` has the drafts of all tabs, each under a
-// key of its own: a new tab goes on with the newest one, for example after the browser was closed.
+// key of its own: a new tab continues with the newest one, for example after the browser was closed.
 //
-// A draft is written after each change, the published text that it began from only once: large ones take too long.
+// A draft is written after each change, the published content that it began from only once: large ones take too long.
 
 import type { ConfigName } from '../api';
 
@@ -13,11 +13,11 @@ import type { ConfigName } from '../api';
 export interface DraftName extends ConfigName {
   /** `null`: the console needs no login. */
   user: string | null;
-  /** Empty for the text for everyone else. */
-  variant: string;
+  /** Empty for the stable version. */
+  gray: string;
 }
 
-/** What is typed beside the text. */
+/** What is typed beside the content. */
 export interface Fields {
   type: string;
   /** Reason for the change, for the history. */
@@ -28,19 +28,19 @@ export interface Fields {
 }
 
 export interface Draft extends Partial<Fields> {
-  /** MD5 of the published text that it began from; empty for a new config. */
+  /** MD5 of the published content that it began from; empty for a new config. */
   md5: string;
-  /** That text. */
+  /** That content. */
   base: string;
   text: string;
   at: number;
 }
 
-/** As it is stored: large texts would not fit twice. */
+/** As it is stored: large contents would not fit twice. */
 interface Stored extends Omit<Draft, 'text' | 'base'> {
-  /** Key of the published text in the same storage. */
+  /** Key of the published content in the same storage. */
   baseAt?: string;
-  /** Older drafts have the published text, and the oldest ones also their own. */
+  /** Older drafts have the published content, and the oldest ones also their own. */
   base?: string;
   text?: string;
   /** What `base` has from here … */
@@ -59,7 +59,7 @@ function pack({ text, base, ...draft }: Draft): Stored {
   return { ...draft, baseAt: baseKey(base), from, to: base.length - end, typed: text.slice(from, text.length - end) };
 }
 
-/** `null`: the published text is gone. */
+/** `null`: the published content is gone. */
 function unpack(storage: Storage, { text, baseAt = '', base = storage.getItem(baseAt) ?? undefined, from = 0, to = 0, typed = '', ...draft }: Stored): Draft | null {
   return base === undefined ? null : { ...draft, base, text: text ?? base.slice(0, from) + typed + base.slice(to) };
 }
@@ -68,7 +68,7 @@ const BASE = 'base:';
 
 let lastBase = { text: '', key: `${BASE}0` };
 
-/** Equal texts have one key, also in other tabs. */
+/** Equal versions have one key, also in other tabs. */
 function baseKey(text: string): string {
   if (text !== lastBase.text) {
     // FNV-1a, twice with different starts.
@@ -82,7 +82,7 @@ function baseKey(text: string): string {
   return lastBase.key;
 }
 
-/** Writes a draft, then the text that it began from unless it is there. */
+/** Writes a draft, then the content that it began from unless it is there. */
 function write(storage: Storage, key: string, draft: Draft, packed: Stored): void {
   storage.setItem(key, JSON.stringify(packed));
   const { baseAt = '' } = packed;
@@ -91,7 +91,7 @@ function write(storage: Storage, key: string, draft: Draft, packed: Stored): voi
   storage.setItem(baseAt, draft.base);
 }
 
-/** Removes the texts that no draft needs any more. */
+/** Removes the contents that no draft needs any more. */
 function dropBases(storage: Storage): void {
   const keys = Object.keys(storage);
   const drafts = keys.filter(key => key.startsWith('draft:')).map(key => storage.getItem(key) ?? '');
@@ -104,8 +104,8 @@ const DRAFTS_MAX = 4;
 /** When the draft that this page shows was written, by its key. In `localStorage` it is replaced by the next one. */
 const shown = new Map<string, number>();
 
-const key = ({ user, namespaceId, groupName, dataId, variant }: DraftName): string =>
-  `draft:${JSON.stringify([user, namespaceId, groupName, dataId, variant])}`;
+const key = ({ user, namespaceId, groupName, dataId, gray }: DraftName): string =>
+  `draft:${JSON.stringify([user, namespaceId, groupName, dataId, gray])}`;
 
 /** Storage may be full or switched off: then there are no drafts, and everything else works. */
 function attempt<T>(work: () => T): T | null {
@@ -168,7 +168,7 @@ export function draftsOf(user: string | null): DraftName[] {
   dropOutlived(user);
   const keys = attempt(() => [localStorage, sessionStorage].flatMap(storage => ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'))) ?? [];
   const names = keys.map(one => JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [string | null, string, string, string, string]);
-  return [...new Map(names.map(([, namespaceId, groupName, dataId, variant]) => [JSON.stringify([namespaceId, groupName, dataId]), { user, namespaceId, groupName, dataId, variant }])).values()];
+  return [...new Map(names.map(([, namespaceId, groupName, dataId, gray]) => [JSON.stringify([namespaceId, groupName, dataId]), { user, namespaceId, groupName, dataId, gray }])).values()];
 }
 
 /** In `localStorage`: when a user has last logged out. In `sessionStorage`: the last logout that this tab has followed. */

@@ -8,8 +8,8 @@ const END = /\r\n?|\n/g;
 export const plain = (text: string): string => text.replace(END, '\n');
 
 /**
- * A text from the editor with the line ends of the text that it was made from. Lines that are new get the end that most
- * lines of `original` have.
+ * A text from the editor with the line ends of the text that it was based on. Lines that are new get the end that most lines of
+ * `original` have.
  */
 export function withEndsOf(original: string, edited: string): string {
   const ends = original.match(END) ?? [];

@@ -5,7 +5,7 @@ import type { ConfigName } from '../api';
 interface Removing {
   /** They wait for another list. */
   waiting: number;
-  /** Somebody has to let them happen. */
+  /** An operator must confirm them. */
   unconfirmed: number;
 }
 
@@ -20,7 +20,7 @@ export interface Status {
   /** Time since both sides were compared; `null`: not yet. */
   lagMs: number | null;
   isStale: boolean;
-  /** Configs that the other registry can decrypt are stored as plain text. */
+  /** Configs that the remote registry can decrypt are stored as plain text. */
   decrypts?: boolean;
   /** It has paused, because the other site is another cluster now. */
   isRestored?: boolean;

@@ -51,7 +51,7 @@ export const whole = (ms: number): string => (ms ? new Date(ms).toString() : '')
 
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
 
-/** A time that somebody has set: with its day and zone, since its readers may be elsewhere, and how far away it is. */
+/** A time that the user has set: with its day and zone, since its readers may be elsewhere, and how far away it is. */
 export function ahead(ms: number, language: string, now = new Date()): string {
   const at = new Date(ms);
   const east = -at.getTimezoneOffset();

@@ -41,7 +41,7 @@ export const KINDS = {
 
 export type Kind = keyof typeof KINDS;
 
-/** Which events somebody looks for. What is left out does not matter. */
+/** The filter for events. Omitted fields match everything. */
 export interface Wanted {
   fromMs?: number;
   /** The first moment after the period. */
@@ -62,7 +62,7 @@ export interface Sees {
   nodes: boolean;
 }
 
-/** Where a further page begins: below a row of the audit log, and before a moment for the other events. */
+/** Where the next page begins: below a row of the audit log, and before a moment for the other events. */
 export interface Older {
   below: number;
   beforeMs?: number;

@@ -3,7 +3,7 @@
 /** Matches one such character. Tabs and line feeds show by themselves. */
 export const HIDDEN = /(?![\t\n])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
 
-/** The mark that stands for a hidden character, such as `<U+202E>`. */
+/** The mark that represents a hidden character, such as `<U+202E>`. */
 export const markOf = (code: number): string => `<U+${code.toString(16).toUpperCase().padStart(4, '0')}>`;
 
 /** A name or a value with a mark for each hidden character. */

@@ -12,7 +12,7 @@ export interface ServiceName {
 
 export type Change = Partial<Pick<Instance, 'weight' | 'metadata'>>;
 
-/** Everything else stays as it is now, also if somebody has just taken the instance out of traffic. */
+/** Other fields keep their current values, even if another user has just taken the instance offline. */
 export async function change(service: ServiceName, { ip, port, clusterName, ephemeral }: Instance, { weight, metadata }: Change): Promise<void> {
   await put('v3/admin/ns/instance/partial', { ...service, ip, port, clusterName, ephemeral, weight, metadata: metadata && JSON.stringify(metadata) });
 }

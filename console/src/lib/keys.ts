@@ -1,4 +1,4 @@
-// Texts of configs as keys with values, so that two stages are compared by what applications read.
+// Texts of configs as keys with values, so that two environments are compared by what applications read.
 
 import { parse as parseToml } from 'smol-toml';
 import { type Document, parseAllDocuments } from 'yaml';
@@ -14,7 +14,7 @@ export const plainKey = (key: string): string => key.replace(/ \(\d+\)$/, '');
 
 const BY_ENDING: Partial<Record<string, string>> = { yaml: 'yaml', yml: 'yaml', json: 'json', toml: 'toml', properties: 'properties', xml: 'xml' };
 
-/** Most SDKs publish without a type. The end of the name tells it then. */
+/** Most SDKs publish without a type. The file extension then determines it. */
 export const formatOf = (type: string | null, dataId: string): string => (type && type !== 'text' && type !== 'unset' ? type : (BY_ENDING[dataId.split('.').at(-1)!.toLowerCase()] ?? 'text'));
 
 export interface Entry {
@@ -46,7 +46,7 @@ export const documentsOf = (text: string): Document[] => [...parseAllDocuments(t
 export interface Property {
   text: string;
   key?: string;
-  /** What stands before the value. */
+  /** What is before the value. */
   head?: string;
 }
 

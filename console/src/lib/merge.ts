@@ -1,4 +1,4 @@
-// Two people have changed one text: their changes together, and whether some of them exclude each other.
+// Three-way merge of concurrent edits, with conflict detection.
 
 import { diff3Merge, diffIndices } from 'node-diff3';
 

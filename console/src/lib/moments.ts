@@ -18,7 +18,7 @@ export function timeOf(text: string): string | undefined {
   return found ? `${found[1]!.padStart(2, '0')}:${found[2] ?? '00'}` : undefined;
 }
 
-/** From the begin of the first minute to the end of the last one: whoever enters `18:13` means the whole minute. */
+/** From the start of the first minute to the end of the last one: `18:13` means the whole minute. */
 export function wholeMinutes(fromMs: number, toMs: number): { fromMs?: number; toMs?: number } {
   return { fromMs: fromMs ? Math.floor(fromMs / MINUTE_MS) * MINUTE_MS : undefined, toMs: toMs ? (Math.floor(toMs / MINUTE_MS) + 1) * MINUTE_MS : undefined };
 }

@@ -1,4 +1,4 @@
-// What is set for each namespace beside its name: colour, rules for approvals, syntax check, keys that may differ.
+// What is set for each namespace beside its name: colour, rules for approvals, syntax check, environment-specific keys.
 
 import { useQuery } from '@tanstack/react-query';
 import { type ConfigName, get, put } from '../api';
@@ -16,7 +16,7 @@ export type SyntaxMode = 'off' | 'warn' | 'refuse';
 export interface NamespaceSettings {
   namespaceId: string;
   colour: Colour | null;
-  /** Keys that keep their values when a text comes to this namespace. */
+  /** Keys that keep their values when a config is promoted to this namespace. */
   mayDiffer: string[];
   syntax: { mode: SyntaxMode; patterns: { dataId: string; mode: SyntaxMode }[] };
   rules: Rule[];
@@ -43,14 +43,14 @@ export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettin
 /** The first pattern that matches counts. */
 export const syntaxModeOf = ({ syntax }: NamespaceSettings, dataId: string): SyntaxMode => syntax.patterns.find(one => matches(one.dataId, dataId))?.mode ?? syntax.mode;
 
-/** While a text has a syntax error, the settings are read so often, ms. */
+/** While the content has a syntax error, the settings are polled at this interval, ms. */
 const REFUSAL_MS = 10_000;
 
-/** Whether the namespace refuses a text for its syntax error. */
-export function useIsRefused({ namespaceId, dataId }: ConfigName, isMistaken: boolean): boolean {
-  const { data } = useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: 0, enabled: isMistaken, refetchInterval: REFUSAL_MS });
-  return isMistaken && syntaxModeOf(settingsIn(data, namespaceId), dataId) === 'refuse';
+/** Whether the namespace refuses content for its syntax error. */
+export function useIsRefused({ namespaceId, dataId }: ConfigName, hasSyntaxError: boolean): boolean {
+  const { data } = useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: 0, enabled: hasSyntaxError, refetchInterval: REFUSAL_MS });
+  return hasSyntaxError && syntaxModeOf(settingsIn(data, namespaceId), dataId) === 'refuse';
 }
 
-/** Adds keys to those that may differ in a namespace, or takes them away. What others have set meanwhile stays. */
+/** Marks keys as environment-specific, or unmarks them. Concurrent changes of other keys are kept. */
 export const letDiffer = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });

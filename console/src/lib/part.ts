@@ -13,7 +13,7 @@ async function isOther(): Promise<boolean> {
   return response.ok && !!script && !(await response.text()).includes(script);
 }
 
-/** Waits until the node answers. What was typed is kept as a draft, so the page may be loaded anew. */
+/** Waits until the node answers. What was typed is kept as a draft, so the page may be loaded again. */
 async function load<Part>(ask: () => Promise<Part>): Promise<Part> {
   for (;;) {
     try {

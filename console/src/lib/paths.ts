@@ -9,7 +9,7 @@ export const configPath = ({ namespaceId, groupName, dataId }: ConfigName): stri
 
 export const servicePath = (namespaceId: string, groupName: string, name: string): string => pathOf('service', namespaceId, groupName, name);
 
-/** State of a page that somebody has found by its name, to work on it: the text of a config has the cursor. */
+/** Location state of a page that was opened from a search: the editor gets the focus. */
 export const FOUND = 'found';
 
 /** What the address of a page names, if it is the page of a config or a service. */

@@ -2,7 +2,7 @@
 
 import { HOUR_MS } from './span';
 
-/** So many pins an axis has at most. */
+/** Maximum number of pins on an axis. */
 const PINS_MAX = 24;
 /** Room for a pin that says `500+`, px. */
 const PIN_PX = 42;
@@ -19,8 +19,8 @@ export interface Pin<Row> {
 export const numbered = (count: number, hasMore: boolean): string => `${count}${hasMore ? '+' : ''}`;
 
 /**
- * Newest first, as the audit has them. With `startMs`, the oldest pin stands for further events since then, too. Pins
- * that stand at their `toMs` do not overlap on an axis of this width.
+ * Newest first, as the audit has them. With `startMs`, the oldest pin represents additional events since then, too. Pins that are at
+ * their `toMs` do not overlap on an axis of this width.
  */
 export function pins<Row extends { atMs: number }>(rows: Row[], startMs?: number, spanMs = HOUR_MS, widthPx = Infinity): Pin<Row>[] {
   const apartMs = spanMs * Math.max(1 / PINS_MAX, PIN_PX / widthPx);

@@ -40,7 +40,7 @@ const OF_THE_SDK = new Set(['source', 'module', 'AppName', 'taskId', 'tenant', '
 
 export const moduleOf = ({ client }: Connected): string => client.labels.find(([name]) => name === 'module')?.[1] ?? '';
 
-/** Java sends `unknown` when nobody has named the application. */
+/** Java sends `unknown` if the application has no name. */
 export const applicationNamed = (name: string | undefined): string => (!name || name === 'unknown' ? '' : name);
 
 /** Labels from the settings of the application. Those that every SDK sends are left out. */

@@ -1,4 +1,4 @@
-// Proposals as the server tells them, and what waits for whom.
+// Proposals as the server returns them, and which ones need a user's attention.
 
 import type { ConfigName, Params } from '../api';
 import type { AttributeChange } from './release';
@@ -6,11 +6,11 @@ import type { AttributeChange } from './release';
 export const PROPOSALS = 'v3/console/rnacos/proposals';
 
 export interface Proposed extends ConfigName {
-  /** Empty for the text that everybody else gets. */
+  /** Empty for the stable version. */
   grayName: string;
-  /** Of the text that it was made from; empty if there was none. */
+  /** Of the content that it was based on; empty if there was none. */
   oldMd5: string;
-  /** Of the proposed text; empty for a removal. */
+  /** Of the proposed content; empty for a removal. */
   newMd5: string;
   /** Set for a prompt or a skill. The group is `prompt` or `skill` then, and the data ID its name. */
   resourceRevision?: number;
@@ -20,7 +20,7 @@ export interface Proposed extends ConfigName {
 
 export interface Proposal {
   id: number;
-  /** Rises with each change of the texts or the time. Approvals count for one revision. */
+  /** Rises with each change of the contents or the time. Approvals count for one revision. */
   revision: number;
   author: string;
   reason: string;
@@ -30,7 +30,7 @@ export interface Proposal {
   rules: { namespaceId: string; rules: Rule[] } | null;
   /** The rules that there were when it was opened. */
   oldRules: Rule[];
-  /** Whoever has written a part of it; they cannot approve it. */
+  /** Users who wrote a part of it. They cannot approve it. */
   editors: string[];
   approvals: string[];
   comments: { user: string; atMs: number; text: string }[];
@@ -49,7 +49,7 @@ export interface Proposal {
   canPublish: boolean;
   /** When this revision was made. Missing below feature level 4. */
   revisedMs?: number;
-  /** What stands in its way. Only in the answer for one proposal. */
+  /** What blocks it. Only in the response for a single proposal. */
   warnings?: string[];
 }
 
@@ -59,7 +59,7 @@ export interface Rule {
   approvals: number;
 }
 
-/** A text of an open proposal, in the order of its configs. */
+/** Content of an open proposal, in the order of its configs. */
 export interface ProposedText {
   /** `null`: the config is removed. */
   content: string | null;
@@ -67,7 +67,7 @@ export interface ProposedText {
   /** What is published now; `null`: nothing. */
   live: string | null;
   liveMd5: string;
-  /** What an outdated text was made from, if the history still has it. */
+  /** What outdated content was based on, if the history still has it. */
   base: string | null;
   attributes: Params | null;
   /** The attributes that get another value; an empty value is none. Nodes of version 0.3 do not send them. */
@@ -75,7 +75,7 @@ export interface ProposedText {
   isOutdated: boolean;
   /** The first one, also if the namespace checks nothing. */
   syntaxError?: string;
-  /** The change of the same config at an earlier time, which this one goes on from. */
+  /** The earlier scheduled change of the same config that this one is based on. */
   earlier?: { id: number; content: string | null };
   /** Of a prompt or a skill: what `content` and `live` list, as data. */
   resource?: Resource;
@@ -96,22 +96,22 @@ export interface Resource {
   contents: {
     version: string;
     prompt?: { template: string; variables: { name: string; defaultValue: string | null; description: string | null }[] };
-    /** A file has no `text` if it is not text, or too large. */
+    /** A file has no `text` if it is binary or too large. */
     files?: { path: string; bytes: number; md5: string; isExecutable: boolean; text: string | null }[];
   }[];
 }
 
-/** The comment with which the console closes a proposal whose texts it has published in an emergency. */
-export const HURRIED = 'Its texts were published in an emergency.';
+/** The comment with which the console closes a proposal whose contents it has published in an emergency. */
+export const EMERGENCY = 'Its texts were published in an emergency.';
 
 /** The same for a proposal of rules. */
-export const HURRIED_RULES = 'Its rules were set in an emergency.';
+export const EMERGENCY_RULES = 'Its rules were set in an emergency.';
 
 /** The last comment of the user who has ended a proposal. */
 export const lastWords = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined => comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
 
 /** Whether it was published in an emergency. To the server, it is rejected or withdrawn. */
-export const isHurried = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && lastWords(one)?.text === (one.rules ? HURRIED_RULES : HURRIED);
+export const isEmergencyPublished = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && lastWords(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
 
 export const canApprove = (one: Proposal, user: string | null): boolean =>
   one.phase === 'open' && one.canPublish && user !== null && !one.editors.includes(user) && !one.approvals.includes(user);
@@ -127,12 +127,12 @@ export function waitsFor(one: Proposal, user: string | null): boolean {
 const targetOf = ({ namespaceId, groupName, dataId, grayName }: Proposed): string => JSON.stringify([namespaceId, groupName, dataId, grayName]);
 
 /**
- * The proposal that has taken the place of one that cannot be published any more. The server keeps no link between them.
- * So it is the next one for the same configs, or for some of them, with the same author, reason or texts.
+ * The proposal that has taken the place of one that cannot be published any more. The server keeps no link between them. So it is the
+ * next one for the same configs, or for some of them, with the same author, reason or contents.
  */
 export function successorOf(one: Proposal, all: readonly Proposal[]): Proposal | undefined {
   const texts = new Map(one.configs.map(config => [targetOf(config), config.newMd5]));
-  const isLater = (other: Proposal): boolean => other.id > one.id && (one.phase === 'open' || other.openedMs >= one.endedMs) && (other.phase !== 'withdrawn' || isHurried(other));
+  const isLater = (other: Proposal): boolean => other.id > one.id && (one.phase === 'open' || other.openedMs >= one.endedMs) && (other.phase !== 'withdrawn' || isEmergencyPublished(other));
   const isAlike = ({ author, reason, configs }: Proposal): boolean =>
     configs.length > 0 &&
     configs.every(config => texts.has(targetOf(config))) &&
@@ -140,12 +140,12 @@ export function successorOf(one: Proposal, all: readonly Proposal[]): Proposal |
   return all.filter(other => isLater(other) && isAlike(other)).sort((first, second) => first.id - second.id)[0];
 }
 
-/** A rejection that its author has not read is told for so long, ms. */
+/** How long an unread rejection is shown to the author, ms. */
 const TOLD_MS = 14 * 86_400_000;
 
 /** The proposals that wait for a user, with own ones that were rejected, unless their ids are among those `read` or they were proposed again. */
 export const waitingFor = (all: readonly Proposal[], user: string | null, read: readonly number[], nowMs: number): Proposal[] =>
-  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isHurried(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
+  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isEmergencyPublished(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
 
 /** What a proposal changes, each once. The configs of an MCP server or agent go by its name. */
 export function namesOf({ configs }: Proposal): string[] {

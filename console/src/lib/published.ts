@@ -1,36 +1,36 @@
 // What is published under the name of a config, who reads it, and who may change it.
 
-import { type Config, type ConfigName, type Rule, type Variant, get } from '../api';
+import { type Config, type ConfigName, type Rule, type GrayVersion, get } from '../api';
 import { partsOf } from './addresses';
 
 /** The name alone, of something that has more fields. */
 export const nameOf = ({ namespaceId, groupName, dataId }: ConfigName): ConfigName => ({ namespaceId, groupName, dataId });
 
-/** What tells a variant from the others, as the server has it. */
-export type WhichVariant = Pick<Variant, 'grayName' | 'grayRule'>;
+/** What identifies a gray version on the server. */
+export type GrayKey = Pick<GrayVersion, 'grayName' | 'grayRule'>;
 
-/** Of variants by addresses, tags and labels, as Nacos has them. */
+/** Default priorities of gray versions by address, tag and label, as in Nacos. */
 const PRIORITIES: Record<string, number> = { beta: 2 ** 31 - 1, tag: 2 ** 31 - 2, label: 2 ** 31 - 3 };
 
-/** Whether a variant has this priority unless somebody gives it another. */
+/** Whether this is one of the default priorities. */
 export const isUsualPriority = (priority: string): boolean => Object.values(PRIORITIES).includes(Number(priority));
 
-/** The variant for addresses (`beta`), a `tag` or a `label`. There is one text for addresses, as in Nacos. */
-export const variantFor = (type: string, expr: string): WhichVariant => ({
+/** The key of the gray version for addresses (`beta`), a `tag` or a `label`. As in Nacos, there is only one for addresses. */
+export const grayKeyFor = (type: string, expr: string): GrayKey => ({
   grayName: type === 'beta' ? type : `${type}_${expr}`,
   grayRule: JSON.stringify({ type, expr, priority: PRIORITIES[type] }),
 });
 
-export const ruleOf = ({ grayRule }: Pick<Variant, 'grayRule'>): Rule => JSON.parse(grayRule) as Rule;
+export const ruleOf = ({ grayRule }: Pick<GrayVersion, 'grayRule'>): Rule => JSON.parse(grayRule) as Rule;
 
-export const addressesOf = (variant: WhichVariant): string[] => partsOf(ruleOf(variant).expr);
+export const addressesOf = (gray: GrayKey): string[] => partsOf(ruleOf(gray).expr);
 
-export const variantsOf = (name: ConfigName): Promise<Variant[]> => get('v3/console/cs/config/gray', { ...name });
+export const grayVersionsOf = (name: ConfigName): Promise<GrayVersion[]> => get('v3/console/cs/config/gray', { ...name });
 
-/** What is published now, for everyone or as a variant; `null`: nothing. */
-export async function newest(name: ConfigName, grayName?: string): Promise<Config | Variant | null> {
+/** The current stable or gray version; `null`: there is none. */
+export async function newest(name: ConfigName, grayName?: string): Promise<Config | GrayVersion | null> {
   if (!grayName) return get<Config | null>('v3/console/cs/config', { ...name });
-  return (await variantsOf(name)).find(one => one.grayName === grayName) ?? null;
+  return (await grayVersionsOf(name)).find(one => one.grayName === grayName) ?? null;
 }
 
 /** What this user may do with a config beside reading it. */
@@ -45,8 +45,8 @@ export interface ConfigRights {
 export const rightsTo = (name: ConfigName): Promise<ConfigRights> => get('v3/console/rnacos/configs/rights', { ...name });
 
 /** A client that listens to a config. */
-export interface Reader {
-  /** Whether it has the newest of the text that it sees, which may be that of a variant. */
+export interface Listener {
+  /** Whether it has the latest content of its version, stable or gray. */
   isCurrent: boolean;
   ip: string;
   /** Of its connection; empty for a client that asks again and again. */
@@ -60,33 +60,33 @@ export interface Reader {
 }
 
 /** The port that a client connects from. The id of a connection is `time_address_port`, as in Nacos. */
-export const portOf = ({ id }: Reader): string => id.slice(id.lastIndexOf('_') + 1);
+export const portOf = ({ id }: Listener): string => id.slice(id.lastIndexOf('_') + 1);
 
-export interface Readers {
+export interface Listeners {
   listening: number;
   current: number;
-  /** How many of them see a variant. */
+  /** How many of them see a gray version. */
   onVariant?: number;
   /** All of them, unless there are very many. */
-  clients: Reader[];
+  clients: Listener[];
   silent: number[];
 }
 
-export const readersOf = (name: ConfigName): Promise<Readers> => get('v3/console/rnacos/configs/listeners', { ...name });
+export const listenersOf = (name: ConfigName): Promise<Listeners> => get('v3/console/rnacos/configs/listeners', { ...name });
 
-/** How far one text has come. */
+/** How many clients have received one version. */
 export interface Spread {
   have: number;
   all: number;
   /** Addresses that get it, and do not have it yet. */
   late: string[];
-  /** Clients that do not get it, because they see a variant; and those of their addresses that are listed. */
+  /** Clients that do not get it, because they see a gray version; and those of their addresses that are listed. */
   apart: { count: number; addresses: string[] };
 }
 
-/** Of the text for everyone, or of that of a variant. A client that is up to date with another text does not have this one. */
-export function spreadOf({ listening, current, onVariant = 0, clients }: Readers, grayName = ''): Spread {
-  const addresses = (some: Reader[]): string[] => [...new Set(some.map(one => one.ip))];
+/** For the stable version, or for one gray version. Clients of other versions are counted in `apart`. */
+export function spreadOf({ listening, current, onVariant = 0, clients }: Listeners, grayName = ''): Spread {
+  const addresses = (some: Listener[]): string[] => [...new Set(some.map(one => one.ip))];
   const own = clients.filter(one => one.variant === grayName);
   const late = own.filter(one => !one.isCurrent);
   const isCut = clients.length < listening;
@@ -111,7 +111,7 @@ export interface Audience {
 }
 
 /** `grayName` is empty for the stable version. `grayCount`: how many gray versions the config has. */
-export function audienceOf({ listening, onVariant = 0, clients }: Readers, grayName: string, grayCount: number): Audience {
+export function audienceOf({ listening, onVariant = 0, clients }: Listeners, grayName: string, grayCount: number): Audience {
   const own = clients.filter(one => one.variant === grayName);
   const outdated = own.filter(one => !one.isCurrent).length;
   if (clients.length >= listening) return { count: own.length, outdated, isExact: true };
@@ -119,6 +119,6 @@ export function audienceOf({ listening, onVariant = 0, clients }: Readers, grayN
   return { count: grayCount === 1 ? onVariant : own.length, outdated, isExact: grayCount === 1 };
 }
 
-/** Whom a variant would reach, among the clients that listen now. */
+/** The current listeners that a gray rule would match. */
 export const reach = (name: ConfigName, kind: string, expression: string): Promise<{ listening: number; reached: number; addresses: string[] }> =>
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });

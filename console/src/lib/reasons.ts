@@ -3,12 +3,12 @@
 import i18next from 'i18next';
 
 export interface Reason {
-  /** What the author has written. In an emergency, it begins with why nobody could approve. */
+  /** The author's description. For an emergency publish, it begins with the reason for skipping approval. */
   words: string;
   isEmergency: boolean;
   proposedBy: string;
   approvedBy: string;
-  /** Id of the release that was taken back. */
+  /** Id of the release that was reverted. */
   undoes: string;
   syntax: { format: string; line: string; column: string } | null;
 }

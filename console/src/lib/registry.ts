@@ -17,7 +17,7 @@ export function aboutOf(said: string): About {
 /** The reason alone, without what comes before it on the way from the other registry. */
 export const plainOf = (said: string): string => said.replace(/^remote registry: /, '').replace(/^.*?Code: \d+, Message: (.*?)[.]?$/s, '$1');
 
-/** Ids that somebody has typed, as the server wants them. */
+/** Ids that the user has typed, as the server wants them. */
 export const idsOf = (typed: string): string =>
   typed
     .split(/[\s,，、;]+/)

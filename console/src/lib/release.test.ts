@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
-import type { Config, Variant } from '../api';
+import type { Config, GrayVersion } from '../api';
 import { ahead, sentence } from './format';
-import { type Reader, portOf, spreadOf, variantFor } from './published';
+import { type Listener, portOf, spreadOf, grayKeyFor } from './published';
 import { indented } from './readable';
 import { partsOfReason } from './reasons';
-import { asVariant, changeOf, changedAttributes, inParts, inverse, stepOf } from './release';
+import { asGray, changeOf, changedAttributes, inParts, inverse, stepOf } from './release';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
@@ -19,11 +19,11 @@ test('a change keeps the attributes, and has only fields that the server knows',
 });
 
 test('a trial is a new variant, and its inverse ends it', () => {
-  const beta = variantFor('beta', '10.0.0.1');
-  const trial = asVariant(changeOf(name, config, 'a: 2'), beta);
-  expect(stepOf(trial)).toMatchObject({ md5: '', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', content: 'a: 2' });
-  expect(inverse([trial])[0]!.after).toBeNull();
-  const variant: Variant = { ...config, ...beta };
+  const beta = grayKeyFor('beta', '10.0.0.1');
+  const grayRelease = asGray(changeOf(name, config, 'a: 2'), beta);
+  expect(stepOf(grayRelease)).toMatchObject({ md5: '', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', content: 'a: 2' });
+  expect(inverse([grayRelease])[0]!.after).toBeNull();
+  const variant: GrayVersion = { ...config, ...beta };
   expect(stepOf(changeOf(name, variant, null))).toEqual({ ...name, grayName: 'beta', md5: 'aa' });
 });
 
@@ -35,7 +35,7 @@ test('a large release is cut by the number and by the size of its texts', () => 
 });
 
 test('a client on a variant does not have the text for everyone', () => {
-  const client = (ip: string, variant: string, isCurrent = true): Reader => ({ ip, variant, isCurrent, id: '', md5: '' });
+  const client = (ip: string, variant: string, isCurrent = true): Listener => ({ ip, variant, isCurrent, id: '', md5: '' });
   const found = { listening: 3, current: 2, onVariant: 1, clients: [client('c', '', false), client('a', 'beta'), client('b', '')], silent: [] };
   expect(spreadOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
   expect(spreadOf(found, 'beta')).toMatchObject({ have: 1, all: 1 });

@@ -1,16 +1,16 @@
-// Releases: every change of configs that the console makes, by whichever route, and the way back (docs/changes.md).
+// Releases: all config changes that the console makes, and their undo (docs/changes.md).
 
 import i18next from 'i18next';
-import { type Config, type ConfigName, type Params, Refusal, type Variant, post, postJson, remove } from '../api';
+import { type Config, type ConfigName, type Params, Refusal, type GrayVersion, post, postJson, remove } from '../api';
 import { attributesOf } from './attributes';
-import { type WhichVariant, nameOf, newest, ruleOf } from './published';
+import { type GrayKey, nameOf, newest, ruleOf } from './published';
 
 const RELEASES = 'v3/console/rnacos/releases';
 
 /** How a release is made. Without more than its reason, it is published now. */
 export type Route = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string };
 
-/** What the server tells of a release. Below feature level 4, a release has no id. */
+/** The server's response to a release. Below feature level 4, a release has no ID. */
 export interface Released {
   release?: number | null;
   proposal?: number | null;
@@ -20,58 +20,58 @@ export interface Released {
 /** Some routes answer with something else, such as `true`. */
 export const releasedIn = (answer: unknown): Released => (typeof answer === 'object' && answer !== null ? answer : {});
 
-/** A text with its attributes. Those of a variant include its rule. */
+/** Content with its attributes. Those of a gray version include its rule. */
 export interface Version {
   content: string;
   attributes: Params;
 }
 
 export interface Change extends ConfigName {
-  /** Of the variant that changes; missing for the text that everyone else gets. */
+  /** The gray version that changes; missing for the stable version. */
   grayName?: string;
-  /** Of the text that must be there; empty if there must be none. */
+  /** Of the content that must be there; empty if there must be none. */
   md5: string;
   before: Version | null;
   /** `null`: it is deleted. */
   after: Version | null;
 }
 
-/** What a publish can say beside its text. The server refuses other fields. */
+/** What a publish can say beside its content. The server refuses other fields. */
 export const ATTRIBUTES = ['type', 'appName', 'configTags', 'desc', 'use', 'effect', 'schema', 'encryptedDataKey', 'grayType', 'grayRuleExp', 'grayPriority'];
 
-function versionOf(content: string, given: Params, variant: WhichVariant | undefined): Version {
-  const rule = variant && ruleOf(variant);
+function versionOf(content: string, given: Params, gray: GrayKey | undefined): Version {
+  const rule = gray && ruleOf(gray);
   const all: Params = { ...given, ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }) };
   return { content, attributes: Object.fromEntries(ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]])) };
 }
 
 /**
- * Replaces what is published `now` with a text, or deletes it. Attributes that are not given stay. A variant stays one;
- * `variant` begins one, or gives it to other clients.
+ * Replaces the version that is published `now`, or deletes it. Omitted attributes are kept. A gray version stays gray; `gray` starts
+ * one, or changes its rule.
  */
-export function changeOf(name: ConfigName, now: Config | Variant | null | undefined, content: string | null, attributes: Params = {}, variant?: WhichVariant): Change {
+export function changeOf(name: ConfigName, now: Config | GrayVersion | null | undefined, content: string | null, attributes: Params = {}, gray?: GrayKey): Change {
   const was = now && 'grayName' in now ? now : undefined;
   const kept = attributesOf(now);
   return {
     ...nameOf(name),
-    grayName: (variant ?? was)?.grayName,
+    grayName: (gray ?? was)?.grayName,
     md5: now?.md5 ?? '',
     before: now ? versionOf(now.content, kept, was) : null,
-    after: content === null ? null : versionOf(content, { ...kept, ...attributes }, variant ?? was),
+    after: content === null ? null : versionOf(content, { ...kept, ...attributes }, gray ?? was),
   };
 }
 
-/** Who gets the text of a change, if not everyone does. */
-export function variantOf({ grayName, before, after }: Pick<Change, 'grayName' | 'before' | 'after'>): WhichVariant | undefined {
+/** The gray version of a change; `undefined` for the stable version. */
+export function grayKeyOf({ grayName, before, after }: Pick<Change, 'grayName' | 'before' | 'after'>): GrayKey | undefined {
   const { grayType: type, grayRuleExp: expr, grayPriority: priority } = (after ?? before)?.attributes ?? {};
   return grayName ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) } : undefined;
 }
 
-/** The same text for some clients only. Description and tags belong to the config, so they stay as they are. */
-export function asVariant(change: Change, variant: WhichVariant): Change {
+/** The same content for some clients only. Description and tags belong to the config, so they stay as they are. */
+export function asGray(change: Change, gray: GrayKey): Change {
   const { content, attributes } = change.after!;
   const { desc, configTags } = change.before?.attributes ?? {};
-  return { ...change, grayName: variant.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags }, variant) };
+  return { ...change, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags }, gray) };
 }
 
 /** What takes these changes back, to be shown. */
@@ -94,7 +94,7 @@ export const isApprovalText = (said: string): boolean => said.includes('others m
 
 export const needsApproval = (error: unknown): boolean => error instanceof Refusal && isApprovalText(error.said);
 
-/** Code of Nacos for a text that has changed since it was read. */
+/** Code of Nacos for content that has changed since it was read. */
 const CHANGED_MEANWHILE = 20005;
 
 export const isConflict = (error: unknown): boolean =>
@@ -105,9 +105,9 @@ export type Step = Params & ConfigName;
 
 export const stepOf = (change: Change): Step => ({ ...change.after?.attributes, ...nameOf(change), grayName: change.grayName, content: change.after?.content, md5: change.md5 });
 
-/** Clients get at most so many configs at one moment. */
+/** Maximum number of configs in one atomic release. */
 const STEPS_MAX = 1_000;
-/** The same for their texts, 8 MiB: a character takes up to three bytes. */
+/** The same for their contents, 8 MiB: a character takes up to three bytes. */
 const CHARACTERS_MAX = 2_500_000;
 
 /** The steps of a release, as many together as the server takes. */
@@ -144,13 +144,13 @@ export async function sendSteps(steps: readonly Step[], route: Route): Promise<R
 async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: Route): Promise<Released> {
   for (const { md5, ...step } of dryRun ? [] : steps) {
     const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
-    // No text has the MD5 `none`, so only what does not exist is created.
+    // No content has the MD5 `none`, so only what does not exist is created.
     await (step['content'] === undefined ? remove(path, step) : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));
   }
   return {};
 }
 
-/** Before they are proposed, so many changes are compared with what is published. */
+/** Maximum number of changes that are compared with the published version before they are proposed. */
 const COMPARED_MAX = 20;
 
 export async function sendChanges(changes: readonly Change[], route: Route): Promise<Released> {
@@ -162,7 +162,7 @@ export async function sendChanges(changes: readonly Change[], route: Route): Pro
   return sendSteps(changes.map(stepOf), route);
 }
 
-/** Gives an open proposal other changes, which were made from one of its revisions. */
+/** Gives an open proposal other changes, which were based on one of its revisions. */
 export const revise = (proposal: number, revision: number, changes: readonly Change[], route: Route): Promise<Released> =>
   postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
 
@@ -189,7 +189,7 @@ export class NoWayBack extends Error {
   }
 }
 
-/** Takes a release back. What somebody has changed since then stays. */
+/** Reverts a release. Configs that were changed later are left as they are. */
 export async function undo({ release, changes = [] }: Made, route: Route): Promise<Undone> {
   const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
   if (!undone) throw new NoWayBack(i18next.t('This release is no longer in the history.'), []);
@@ -198,7 +198,7 @@ export async function undo({ release, changes = [] }: Made, route: Route): Promi
   return undone;
 }
 
-/** Without an id, the texts from before are published again. */
+/** Without an id, the contents from before are published again. */
 async function publishEarlier(changes: readonly Change[], route: Route): Promise<Undone> {
   const back: Change[] = [];
   const listed: Undone['changes'] = [];

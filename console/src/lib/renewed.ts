@@ -1,18 +1,18 @@
-// Makes a proposal anew on what is published now: an outdated one, or one that has ended unpublished.
+// Rebases an outdated or closed proposal on the current versions.
 
 import { plain, withEndsOf } from './ends';
 import { merge } from './merge';
 import type { Proposed, ProposedText } from './proposals';
 import type { Change } from './release';
 
-/** The text for the next revision: what was proposed, with what others have published meanwhile. */
+/** The content for the next revision: what was proposed, with what others have published meanwhile. */
 export function renewed({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
   const proposed = plain(content ?? '');
   if (!isOutdated || live === null) return proposed;
   return merge(proposed, plain(base ?? ''), plain(live), names).text;
 }
 
-/** The changes of a proposal with other texts, which are those of the editor. What is deleted already is left out. */
+/** The changes of a proposal with the content from the editor. What is deleted already is left out. */
 export function changesOf(configs: readonly Proposed[], before: readonly ProposedText[], texts: readonly string[]): Change[] {
   const all = configs.map(({ namespaceId, groupName, dataId, grayName }, at): Change => {
     const { content, type, live, liveMd5, attributes, changedAttributes = [] } = before[at]!;

@@ -11,7 +11,7 @@ export interface Permission {
 export type Action = 'r' | 'w';
 export type Kind = 'config' | 'naming' | 'ai';
 
-/** Whether `pattern` matches the whole text. `*` stands for any number of characters. */
+/** Whether `pattern` matches the whole text. `*` represents any number of characters. */
 export function matches(pattern: string, text: string): boolean {
   const parts = pattern.split('*').map(part => part.replace(/[.+?^${}()|[\]\\]/g, '\\$&'));
   return new RegExp(`^${parts.join('.*')}$`, 's').test(text);
@@ -20,7 +20,7 @@ export function matches(pattern: string, text: string): boolean {
 /** Whether a pattern can match a resource of this kind in this namespace. Without a namespace: in any. */
 function mayMatch(pattern: string, kind: Kind, namespaceId?: string): boolean {
   const [namespace = '', group, ...rest] = pattern.split(':');
-  // In a pattern with fewer colons, a `*` also stands for the missing parts.
+  // In a pattern with fewer colons, a `*` also represents the missing parts.
   if (group === undefined || rest.length === 0) return pattern.includes('*');
   const ofKind = rest.join(':').split('/')[0]!;
   return (namespaceId === undefined || matches(namespace, namespaceId)) && matches(ofKind, kind);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { replaced } from './rolled';
 
-/** Rows for these texts, newest first, as the server has them: each with the text from before. */
+/** Rows for these contents, newest first, as the server has them: each with the content from before. */
 const rows = (...texts: string[]) => texts.map((text, at) => ({ id: text + at, opType: at === texts.length - 1 ? 'I         ' : 'U         ', md5: texts[at + 1] ?? null }));
 
 test('versions between two equal texts were replaced by an earlier one', () => {
@@ -9,6 +9,6 @@ test('versions between two equal texts were replaced by an earlier one', () => {
   expect(of('a')).toEqual([]);
   expect(of('c', 'b', 'a')).toEqual([]);
   expect(of('a', 'c', 'b', 'a', 'x')).toEqual(['c1', 'b2']);
-  // The same text published twice in a row is no way back.
+  // Publishing the same content twice in a row is not a rollback.
   expect(of('a', 'a', 'b')).toEqual([]);
 });

@@ -1,4 +1,4 @@
-// Whether the published text of a config was published before: the history has the MD5s for it.
+// Whether the published content of a config was published before: the history has the MD5s for it.
 
 import type { HistoryRow } from '../api';
 
@@ -7,13 +7,13 @@ type Row = Pick<HistoryRow, 'id' | 'opType' | 'md5'>;
 /**
  * Place of the last version before the published one with the same text, and another one between them; -1: there is none.
  *
- * `formal`: those for everyone, newest first; the first one is published. The row of an update has the text from before
+ * `formal`: those of the stable version, newest first; the first one is published. The row of an update has the text from before
  * it, so the MD5 of a version is in the next row.
  */
 export const sameBefore = (formal: Row[], publishedMd5: string | undefined): number =>
   formal.findIndex((_, at) => at > 1 && formal[at - 1]!.opType.trim() === 'U' && formal[at - 1]!.md5 === publishedMd5);
 
-/** Ids of the versions between these two: an earlier text has replaced them. */
+/** Ids of the versions between these two: earlier content has replaced them. */
 export function replaced(formal: Row[], publishedMd5: string | undefined): Set<string> {
   const same = sameBefore(formal, publishedMd5);
   return new Set(same < 0 ? [] : formal.slice(1, same).map(one => one.id));

@@ -8,7 +8,7 @@ export const APPROVALS = 'v3/console/rnacos/approvals';
 export const AI_RULE_GROUPS = ['mcp-server-versions', 'mcp-server', 'mcp-tools', 'mcp-resources', 'agent', 'agent-version', 'prompt', 'skill'];
 
 export interface Line extends Rule {
-  /** It stands for a rule for each of `AI_RULE_GROUPS`. */
+  /** It represents a rule for each of `AI_RULE_GROUPS`. */
   isAi?: boolean;
 }
 
@@ -41,7 +41,7 @@ export const isForAll = ({ groupName, dataId, isAi }: Line): boolean => !isAi &&
 export const lowers = (present: readonly Rule[], wanted: readonly Rule[]): boolean =>
   present.some(one => one.approvals > 0 && !wanted.some(other => other.groupName === one.groupName && other.dataId === one.dataId && other.approvals >= one.approvals));
 
-/** What rules mean for the people of a namespace. Only administrators are told. */
+/** Who can approve changes in a namespace. Only administrators get this. */
 export interface Outlook {
   /** The present ones. */
   rules: Rule[];

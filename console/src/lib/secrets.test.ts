@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { parse as parseToml } from 'smol-toml';
 import { parse as parseYaml, stringify as toYaml } from 'yaml';
-import { COVER, covered, coveredLine, coveredValue, isSecretKey, secretsIn } from './secrets';
+import { MASK, masked, maskedLine, maskedValue, isSecretKey, secretsIn } from './secrets';
 
-/** In these texts, «…» is what must be covered. */
+/** In these texts, «…» is what must be masked. */
 const bare = (text: string): string => text.replace(/[«»]/g, '');
-const wanted = (text: string): string => text.replace(/«[^»]*»/g, COVER);
+const wanted = (text: string): string => text.replace(/«[^»]*»/g, MASK);
 
 const TEXTS: Record<string, string[]> = {
   yaml: [
@@ -92,7 +92,7 @@ const TEXTS: Record<string, string[]> = {
 };
 
 describe.each(Object.entries(TEXTS))('%s', (type, texts) => {
-  test.each(texts)('%j', text => expect(covered(bare(text), type)).toBe(wanted(text)));
+  test.each(texts)('%j', text => expect(masked(bare(text), type)).toBe(wanted(text)));
 });
 
 test('keys are known in every style', () => {
@@ -103,11 +103,11 @@ test('keys are known in every style', () => {
 });
 
 test('a value is covered by its key or by its form', () => {
-  expect([coveredValue('a.password', 'x'), coveredValue('url', 'redis://:x@cache'), coveredValue('pool', '10')]).toEqual([COVER, `redis://:${COVER}@cache`, '10']);
+  expect([maskedValue('a.password', 'x'), maskedValue('url', 'redis://:x@cache'), maskedValue('pool', '10')]).toEqual([MASK, `redis://:${MASK}@cache`, '10']);
 });
 
 /** Each line of a text, as a search would show it. */
-const found = (content: string, type: string): string[] => content.split('\n').map((line, at) => coveredLine({ line: { number: at + 1, text: line.trim() }, content, type }));
+const found = (content: string, type: string): string[] => content.split('\n').map((line, at) => maskedLine({ line: { number: at + 1, text: line.trim() }, content, type }));
 
 test.each([
   ['yaml', 'passwords:\n- «one»\n- «two»\npool: 10'],
@@ -121,8 +121,8 @@ test.each([
 test('a part of a line is covered by its place, and a line without its text as a whole', () => {
   const content = '密\n{"password":"abcdef","pool":1,"token":"ghijkl"}';
   const line = { number: 2, text: 'def","pool":1,"token":"ghi' };
-  expect(coveredLine({ line, content, type: 'json' })).toBe(`${COVER}","pool":1,"token":"${COVER}`);
-  expect(coveredLine({ line, content: null, type: 'json' })).toBe(COVER);
+  expect(maskedLine({ line, content, type: 'json' })).toBe(`${MASK}","pool":1,"token":"${MASK}`);
+  expect(maskedLine({ line, content: null, type: 'json' })).toBe(MASK);
 });
 
 /** Mulberry32: the same seed gives the same texts. */
@@ -188,7 +188,7 @@ test.each(WRITERS)('no password survives in %s, and every other value does', (_,
   for (const seed of SEEDS) {
     const one = tree(seed);
     const text = write(one);
-    const shown = covered(text, type);
+    const shown = masked(text, type);
     const harmless = (all: string) => all.match(/db\.example|\/\/a:80|tokenTtl|password-policy|host|pool|user/g);
     expect(shown, `seed ${seed}: ${text}`).not.toContain('Q');
     if (seed <= 30) expect(found(text, type).join('\n'), `seed ${seed}: ${text}`).not.toContain('Q');
@@ -201,8 +201,8 @@ test('a covered text is the same document, but for its passwords', { timeout: 60
   for (const [name, type, write] of WRITERS.filter(([name, type]) => type in readers && !/within|braces/.test(name))) {
     for (const seed of SEEDS.slice(0, 100)) {
       const one = tree(seed);
-      const expected = flat(one).map(([key, value]) => [key, value.includes('Q') ? COVER : value]);
-      expect(flat(readers[type]!(covered(write(one), type)) as Tree), `${name}, seed ${seed}`).toEqual(expected);
+      const expected = flat(one).map(([key, value]) => [key, value.includes('Q') ? MASK : value]);
+      expect(flat(readers[type]!(masked(write(one), type)) as Tree), `${name}, seed ${seed}`).toEqual(expected);
     }
   }
 });

@@ -1,4 +1,4 @@
-// Covers passwords in texts that are shown. This guards against bystanders; permissions guard the rest.
+// Masks passwords in texts that are shown. This guards against bystanders; permissions guard the rest.
 
 import { isSecret } from './secrets/names';
 import { Scan, type Span } from './secrets/scan';
@@ -6,8 +6,8 @@ import { Scan, type Span } from './secrets/scan';
 export { isSecretKey } from './secrets/names';
 export type { Span };
 
-/** Stands for a password of any length. */
-export const COVER = '••••••••';
+/** Replaces a password of any length. */
+export const MASK = '••••••••';
 
 /** Passwords that are known by their form, whatever their key. The first group of each is the password. */
 const FORMS: { hint: string; form: RegExp }[] = [
@@ -42,16 +42,16 @@ export function secretsIn(text: string, type = 'text'): Span[] {
   return spans;
 }
 
-/** The text with `cover` in place of each span. */
-export function withCovers(text: string, spans: Span[], cover = COVER): string {
-  return spans.map(({ from }, at) => text.slice(spans[at - 1]?.to ?? 0, from) + cover).join('') + text.slice(spans.at(-1)?.to ?? 0);
+/** The text with `mask` in place of each span. */
+export function withMasks(text: string, spans: Span[], mask = MASK): string {
+  return spans.map(({ from }, at) => text.slice(spans[at - 1]?.to ?? 0, from) + mask).join('') + text.slice(spans.at(-1)?.to ?? 0);
 }
 
 /** A text to show, never to save. */
-export const covered = (text: string, type?: string): string => withCovers(text, secretsIn(text, type));
+export const masked = (text: string, type?: string): string => withMasks(text, secretsIn(text, type));
 
 /** The value of a key to show. Under a harmless key it may still hold a password, as an address does. */
-export const coveredValue = (key: string, value: string): string => (isSecret(key, value) ? COVER : covered(value));
+export const maskedValue = (key: string, value: string): string => (isSecret(key, value) ? MASK : masked(value));
 
 /** What a search has found in a config. */
 interface Hit {
@@ -61,13 +61,13 @@ interface Hit {
   type: string;
 }
 
-/** The line of a search hit to show, covered as in the editor. Only the whole text tells what belongs to a password. */
-export function coveredLine({ line, content, type }: Hit): string {
+/** The line of a search hit to show, masked as in the editor. Only the whole text tells what belongs to a password. */
+export function maskedLine({ line, content, type }: Hit): string {
   if (!line) return '';
-  if (!content) return COVER;
+  if (!content) return MASK;
   const begin = content.split('\n', line.number - 1).reduce((length, above) => length + above.length + 1, 0);
   const at = content.indexOf(line.text, begin);
-  if (at < 0) return COVER;
+  if (at < 0) return MASK;
   const spans = secretsIn(content, type).map(({ from, to }) => ({ from: Math.max(0, from - at), to: Math.min(line.text.length, to - at) }));
-  return withCovers(line.text, spans.filter(({ from, to }) => from < to));
+  return withMasks(line.text, spans.filter(({ from, to }) => from < to));
 }

@@ -1,9 +1,9 @@
-// Which namespaces are stages, in which order, and their configs side by side.
+// Which namespaces are environments, in which order, and their configs side by side.
 
 import { type Namespace, type Page, type Params, get } from '../api';
 import type { Rights } from './rights';
 
-/** Usual names of stages, from the first one to the one of customers. */
+/** Common names of environments, from development to production. */
 const ORDER = [/^(dev|develop|development|开发)/i, /^(test|testing|qa|sit|uat|测试)/i, /^(stag|pre|gray|canary|预发|灰度)/i, /^(prod|production|live|生产|线上)/i];
 
 const rank = ({ namespace, namespaceShowName }: Namespace): number => ORDER.findIndex(one => one.test(namespace) || one.test(namespaceShowName));
@@ -11,7 +11,7 @@ const rank = ({ namespace, namespaceShowName }: Namespace): number => ORDER.find
 /** More columns cannot be read. */
 const SHOWN = 5;
 
-/** Namespaces that are named like stages; if there are none, all. */
+/** Namespaces that are named like environments; if there are none, all. */
 export function guessStages(all: Namespace[]): string[] {
   const named = all.filter(one => rank(one) >= 0).sort((one, other) => rank(one) - rank(other));
   return (named.length > 1 ? named : all).slice(0, SHOWN).map(one => one.namespace);
@@ -24,7 +24,7 @@ export interface Cell {
   md5: string;
   type: string;
   modifiedMs: number;
-  /** Missing in rows that are the same everywhere, and for very large texts. */
+  /** Missing in rows that are the same everywhere, and for very large contents. */
   content?: string | null;
 }
 
@@ -52,15 +52,15 @@ export const findStages = (params: Params): Promise<Found> => get('v3/console/rn
 
 export const nameOf = (row: Pick<Row, 'groupName' | 'dataId'>): string => `${row.groupName}/${row.dataId}`;
 
-/** Whether the text in one stage would change the config in another, where the user may read it. */
-export function canBring({ cells, groupName, dataId }: Row, stages: string[], from: string, to: string, rights: Rights): boolean {
+/** Whether the content in one environment would change the config in another, where the user may read it. */
+export function canPromote({ cells, groupName, dataId }: Row, stages: string[], from: string, to: string, rights: Rights): boolean {
   const source = cells[stages.indexOf(from)];
   return !!source && source.md5 !== cells[stages.indexOf(to)]?.md5 && rights.one('r', 'config', to, groupName, dataId);
 }
 
 const key = (cluster: string): string => `differing keys:${cluster}`;
 
-/** Keys that may differ, as earlier consoles kept them in the browser. */
+/** Environment-specific keys, as earlier consoles kept them in the browser. */
 export function keysOfBrowser(cluster: string): string[] {
   try {
     const kept: unknown = JSON.parse(localStorage.getItem(key(cluster)) ?? '[]');

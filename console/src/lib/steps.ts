@@ -1,14 +1,14 @@
-// The steps of a gray release: one client, then a tenth of them, then everybody.
+// The steps of a gray release: one client, then a tenth of them, then all.
 
 const TENTH = 0.1;
 
-/** Of how many addresses the next step consists; `null`: everybody. */
+/** The number of addresses in the next step; `null`: all clients. */
 export function nextStep(reached: number, all: number): number | null {
   const next = [1, Math.ceil(all * TENTH)].find(size => size > reached);
   return next === undefined || next >= all ? null : next;
 }
 
-/** The addresses of a step: those that have the text keep it. */
+/** The addresses of a step: those that have the content keep it. */
 export function grown(reached: string[], all: string[], size: number): string[] {
   const others = all.filter(one => !reached.includes(one));
   return [...reached, ...others.slice(0, Math.max(0, size - reached.length))];

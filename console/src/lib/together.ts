@@ -1,4 +1,4 @@
-// Forms whose values somebody else may have changed since they were shown.
+// Forms whose values another user may have changed since they were shown.
 
 /** What was typed; a field that was left alone keeps its newest value. */
 export const field = <Value,>(shown: Value, typed: Value, now: Value): Value => (typed === shown ? now : typed);

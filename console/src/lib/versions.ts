@@ -1,7 +1,7 @@
-// Texts of the history. As in Nacos, the row of an update has the text from before that update, beside the message and
-// the author of the new one. People look for the text that was published with a message, so it is found here.
+// Contents of the history. As in Nacos, the row of an update has the content from before that update, beside the message and the
+// author of the new one. People look for the content that was published with a message, so it is found here.
 
-import { type Config, type ConfigName, type HistoryRow, type Page, type Variant, get } from '../api';
+import { type Config, type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../api';
 import { attributesOf } from './attributes';
 
 /** Rows on a page of the history. */
@@ -11,13 +11,13 @@ export const PAGE_SIZE = 30;
 const ROWS_MAX = 500;
 
 /**
- * A row of the history with the text that was published with it, and with the attributes of this text. The row of a
- * deletion has the deleted text.
+ * A row of the history with the content that was published with it, and with the attributes of this content. The row of a deletion has
+ * the deleted content.
  */
 export async function version(name: ConfigName, id: string): Promise<HistoryRow> {
   const row = await whole(name, id);
   if (row.opType.trim() !== 'U') return row;
-  // The order matters: a change between the two requests has a row, and its text is taken instead of the current one.
+  // The order matters: a change between the two requests has a row, and its content is taken instead of the current one.
   const current = await currentVersion(name, row.grayName);
   const next = await nextOf(name, row);
   if (next) return { ...row, content: next.content, attributes: next.attributes, grayRule: next.grayRule };
@@ -27,19 +27,19 @@ export async function version(name: ConfigName, id: string): Promise<HistoryRow>
 
 const whole = (name: ConfigName, id: string): Promise<HistoryRow> => get('v3/console/cs/history', { ...name, nid: id });
 
-async function currentVersion(name: ConfigName, grayName: string | undefined): Promise<Config | Variant | null | undefined> {
+async function currentVersion(name: ConfigName, grayName: string | undefined): Promise<Config | GrayVersion | null | undefined> {
   if (!grayName) return get<Config | null>('v3/console/cs/config', { ...name });
-  const variants = await get<Variant[]>('v3/console/cs/config/gray', { ...name });
-  return variants.find(one => one.grayName === grayName);
+  const grayVersions = await get<GrayVersion[]>('v3/console/cs/config/gray', { ...name });
+  return grayVersions.find(one => one.grayName === grayName);
 }
 
-/** The next change of the same text, for everyone or of one variant. Its row has the text from before that change. */
+/** The next change of the same version, stable or gray. Its row has the content from before that change. */
 async function nextOf(name: ConfigName, row: HistoryRow): Promise<HistoryRow | null> {
   const next = (await newerThan(name, row)).findLast(one => (one.grayName ?? '') === (row.grayName ?? ''));
   return next ? whole(name, next.id) : null;
 }
 
-/** Newest first, without texts. With MD5s, rows of variants are named, too. */
+/** Newest first, without contents. With MD5s, rows of gray versions are named, too. */
 async function newerThan(name: ConfigName, row: HistoryRow): Promise<HistoryRow[]> {
   const newer: HistoryRow[] = [];
   for (let pageNo = 1; ; pageNo += 1) {

@@ -9,7 +9,7 @@ import { PROPOSALS, type Proposal, waitingFor } from './proposals';
 /** `everyMs`: a page that lists them asks more often than the menu. */
 export const useProposals = (everyMs = 30_000) => useQuery({ queryKey: ['proposals'], queryFn: () => get<Proposal[]>(PROPOSALS), refetchInterval: everyMs, staleTime: 2_000 });
 
-/** The browser remembers so many rejections that a user has read. */
+/** Maximum number of read rejections that the browser remembers. */
 const READ_MAX = 100;
 
 const listeners = new Set<() => void>();

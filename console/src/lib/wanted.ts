@@ -1,4 +1,4 @@
-// What somebody types into the palette: a text to find, perhaps after a word that says what to do with it.
+// What the user types into the palette: a text to find, perhaps after a word that says what to do with it.
 
 import type { Namespace } from '../api';
 import { matches } from './rights';
@@ -8,7 +8,7 @@ export type Verb = 'back' | 'out' | null;
 /** Words that begin an action, in both languages. A text that begins like one is searched as it is, too. */
 const VERBS: [RegExp, Exclude<Verb, null>][] = [
   [/^(?:roll ?back|undo|revert|回滚|撤销)(?:\s+|(?<=[回滚撤销]))/iu, 'back'],
-  [/^(?:take ?out|drain|摘除|下线)(?:\s+|(?<=[摘除下线]))/iu, 'out'],
+  [/^(?:take ?offline|offline|take ?out|drain|摘除|下线)(?:\s+|(?<=[摘除下线]))/iu, 'out'],
 ];
 
 export function wantedOf(typed: string): { verb: Verb; text: string } {
@@ -22,7 +22,7 @@ export function wantedOf(typed: string): { verb: Verb; text: string } {
 
 const wordsIn = (text: string): string[] => text.toLowerCase().split(/\s+/).filter(Boolean);
 
-/** Whether each word of the text is a part of one of the names. `*` stands for any text. */
+/** Whether each word of the text is a part of one of the names. `*` represents any text. */
 export const hasWords = (text: string, names: string[]): boolean => wordsIn(text).every(word => names.some(name => matches(`*${word}*`, name.toLowerCase())));
 
 /** Whether each word of the text begins one of these. Chinese has no spaces, so there it may stand anywhere. */

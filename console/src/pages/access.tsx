@@ -1,4 +1,4 @@
-// Access: users, roles with their permissions, and tokens. Two further pages are opened from the users.
+// Access: users, roles with their permissions, and tokens. Two additional pages are opened from the users.
 
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';

@@ -24,7 +24,7 @@ export function Activity() {
   const [params] = useSearchParams();
   const [filter, setFilters] = useFilters();
   const { range, moments, about } = useChosen();
-  /** A range moves with the clock. Moments that somebody has chosen take its place. */
+  /** A range moves with the clock. A custom start and end replace it. */
   const wanted = () => ({ ...about, ...(moments ?? (range && spanOf(range))) });
   const from: Older | undefined = filter('below') ? { below: Number(filter('below')), beforeMs: filter('before') ? Number(filter('before')) : undefined } : undefined;
   const query = useQuery({

@@ -11,7 +11,7 @@ import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Colons, Head, Time } from '../ui/parts';
 import { type Found, titleOf } from './clients/connected';
-import { SilentNodes } from './clients/silent';
+import { UnreachableNodes } from './clients/silent';
 import { configPath } from './configs';
 import { servicePath } from './services';
 
@@ -28,7 +28,7 @@ export function ClientPage() {
       <Loaded query={query}>
         {({ silent }) => (
           <>
-            <SilentNodes ids={silent} />
+            <UnreachableNodes ids={silent} />
             <Empty title={t('This client is no longer connected')} about={t('A restarted application has a new connection, which is listed separately.')} />
           </>
         )}

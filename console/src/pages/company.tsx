@@ -1,4 +1,4 @@
-// Logins with accounts of the company, as the login page offers them.
+// SSO and LDAP on the login page.
 
 import { type ReactNode, useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -6,7 +6,7 @@ import { useLocation, useNavigate } from 'react-router';
 import { base } from '../api';
 import { useSessionQuery } from '../session';
 
-/** Above the login form: why accounts of the company may not work now. */
+/** Above the login form: why SSO and LDAP accounts may not work now. */
 export function SilentCompany() {
   const { t } = useTranslation();
   const { data } = useSessionQuery();
@@ -44,8 +44,8 @@ function useOutcome(word: string | null): string {
 }
 
 /**
- * The outcome of a login at the provider, from the address with which the page was loaded. It is kept here, because the
- * login page may be drawn anew before the user has read it.
+ * The outcome of a login at the provider, from the address with which the page was loaded. It is kept here, because the login page may
+ * be drawn again before the user has read it.
  */
 let said = new URLSearchParams(location.hash.split('?')[1]).get('login');
 /** Later a login page has another reason, ms after loading. */
@@ -60,7 +60,7 @@ export function Outcome() {
   const word = said;
   const outcome = useOutcome(word);
   useEffect(() => {
-    // It is told once, and not again when somebody reloads the page.
+    // It is reported once, and not again when the user reloads the page.
     if (word !== null) void go('/', { replace: true });
   }, [word, go]);
   if (outcome) {

@@ -3,7 +3,7 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
-import type { Config, ConfigName, Variant } from '../api';
+import type { Config, ConfigName, GrayVersion } from '../api';
 import { configPath } from '../lib/paths';
 import type { ConfigRights } from '../lib/published';
 import { changeOf } from '../lib/release';
@@ -15,12 +15,12 @@ import { Content } from './config/content';
 import { History } from './config/history';
 import { OpenProposals } from './config/proposed';
 import { useFollowsChanges, usePublished } from './config/published';
-import { Readers } from './config/readers';
+import { Listeners } from './config/listeners';
 
 export interface Published {
-  /** `null`: nobody has published it, or it was deleted. */
+  /** `null`: it was never published, or was deleted. */
   config: Config | null;
-  variants: Variant[];
+  grayVersions: GrayVersion[];
   /** Whether this user may change them. */
   canWrite: boolean;
   rights: ConfigRights;
@@ -67,7 +67,7 @@ export function ConfigPage() {
       <Loaded query={query}>
         {published => {
           if (tab === 'history') return <History name={name} published={published} />;
-          if (tab === 'readers') return <Readers name={name} published={published} />;
+          if (tab === 'readers') return <Listeners name={name} published={published} />;
           if (tab === 'details') return <Details config={published.config} />;
           return <Content key={path} name={name} published={published} />;
         }}
@@ -77,12 +77,12 @@ export function ConfigPage() {
   );
 }
 
-function Delete({ name, published: { config, variants, rights }, onClose }: { name: ConfigName; published: Published; onClose: () => void }) {
+function Delete({ name, published: { config, grayVersions, rights }, onClose }: { name: ConfigName; published: Published; onClose: () => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
   const facts = { name: name.dataId, place: useNamespaceName()(name.namespaceId) };
-  // With its variants: nobody would find those later.
-  const changes = [config, ...variants].filter(one => one !== null).map(one => changeOf(name, one, null));
+  // Its gray versions are deleted too, because they could not be found later.
+  const changes = [config, ...grayVersions].filter(one => one !== null).map(one => changeOf(name, one, null));
   return (
     <Release
       title={t('Delete {{name}} in {{place}}?', facts)}

@@ -1,4 +1,4 @@
-// All configs that a user may read: searching, and work on many at once.
+// All configs that a user may read: search and bulk operations.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
@@ -10,7 +10,7 @@ import { TYPES } from '../lib/checker';
 import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import type { Kind } from '../lib/rights';
-import { coveredLine } from '../lib/secrets';
+import { maskedLine } from '../lib/secrets';
 import { useNamespaces, useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
@@ -58,8 +58,8 @@ export function AiFilter() {
   );
 }
 
-/** Looking for passwords reads the whole text, so it is not repeated for each tick in the list. */
-const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => coveredLine(hit), [hit])} part={part} />;
+/** Looking for passwords reads the whole content, so it is not repeated for each tick in the list. */
+const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => maskedLine(hit), [hit])} part={part} />;
 
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
@@ -118,7 +118,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   });
   const filters = ['name', 'content', 'group', 'tag', 'type', 'namespaceId'].filter(name => filter(name) !== '');
   const isFiltered = filters.length > 0;
-  // A selection goes over all pages of a search. Another search begins anew, so that no unseen config is deleted.
+  // A selection goes over all pages of a search. Another search begins again, so that no unseen config is deleted.
   const search = JSON.stringify([...filters, 'ai'].map(name => [name, filter(name)]));
   const [choice, setChoice] = useState<{ search: string; hits: ReadonlyMap<string, ConfigHit> }>({ search, hits: new Map() });
   const chosen = choice.search === search ? choice.hits : new Map<string, ConfigHit>();
@@ -274,7 +274,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
                           aria-label={t('Select {{name}}', { name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}` })}
                         />
                       </td>
-                      <th scope="row" className="clip">
+                      <th scope="row" className="clip linked">
                         <Link to={configPath(hit)}>{hit.dataId}</Link>
                         {hit.line && (
                           <span className="under mono">
@@ -349,7 +349,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   );
 }
 
-/** So many characters before a match are shown: the end of a long line may be cut. */
+/** Characters that are shown before a match. The end of a long line may be cut. */
 const BEFORE = 16;
 
 function Marked({ text, part }: { text: string; part: string }) {

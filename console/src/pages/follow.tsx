@@ -131,7 +131,7 @@ function Facts({ status }: { status: Status }) {
   );
 }
 
-/** What following never copies: somebody has to move it before the other registry ends. */
+/** What sync never copies. An operator must migrate it before the remote registry is shut down. */
 function LeftOut({ all }: { all: string[] }) {
   const { t } = useTranslation();
   if (all.length === 0) return null;
@@ -143,7 +143,7 @@ function LeftOut({ all }: { all: string[] }) {
   );
 }
 
-/** What needs somebody. */
+/** What needs an operator. */
 function Problems({ status }: { status: Status }) {
   const { t } = useTranslation();
   const turn = useTurn();

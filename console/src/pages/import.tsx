@@ -66,7 +66,7 @@ export function Import() {
 
   const choose = (change: Partial<Choices>): void => {
     setChoices({ ...choices, ...change });
-    // What was told holds for the choices before.
+    // The previous result applies to the previous options.
     setMine(0);
     setRefused('');
   };

@@ -12,16 +12,16 @@ import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Colons, Head, SearchField, useFilters } from '../ui/parts';
 import { NamespaceName } from '../ui/namespace';
-import { usePutBack } from '../ui/putback';
+import { useBringOnline } from '../ui/online';
 import { State } from '../ui/state';
-import { TakeOut } from '../ui/takeout';
-import { useTell } from '../ui/told';
+import { TakeOffline } from '../ui/offline';
+import { useNotify } from '../ui/notice';
 import { servicePath } from './services';
 
 const isOf = (one: MachineInstance, other: MachineInstance): boolean =>
   one.serviceName === other.serviceName && one.groupName === other.groupName && one.namespaceId === other.namespaceId;
 
-/** Everything at an address: taken out of all its services at once, and put back. */
+/** All instances at an address, which can be taken offline and brought online together. */
 export function Machines() {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
@@ -29,10 +29,10 @@ export function Machines() {
   const [busy, setBusy] = useState(false);
   const refresh = useRefresh();
   const attempt = useAttempt();
-  const putBack = usePutBack();
-  const tell = useTell();
+  const bringOnline = useBringOnline();
+  const notify = useNotify();
   const address = filter('address');
-  /** Only what was taken out of service, of all machines or of some. */
+  /** Only what was taken offline, of all machines or of some. */
   const onlyOut = filter('state') === 'out';
   const query = useQuery({
     queryKey: ['machines', address, onlyOut],
@@ -43,17 +43,17 @@ export function Machines() {
   const all = (query.data ?? []).filter(one => rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName));
   const working = all.filter(one => one.enabled);
   const out = all.filter(one => !one.enabled);
-  const takeOut = async (some: MachineInstance[], seconds: number): Promise<void> => {
+  const takeOffline = async (some: MachineInstance[], seconds: number): Promise<void> => {
     try {
       await enable(some, false, seconds);
-      tell({ text: t('Took {{count}} instances offline.', { count: some.length }) });
+      notify({ text: t('Took {{count}} instances offline.', { count: some.length }) });
     } finally {
       await refresh();
     }
   };
   const putAllBack = (): Promise<void> => {
     setBusy(true);
-    return putBack(out).finally(() => setBusy(false));
+    return bringOnline(out).finally(() => setBusy(false));
   };
   return (
     <>
@@ -121,7 +121,7 @@ export function Machines() {
           )}
         </Loaded>
       )}
-      {asks && <TakeOut working={working} onClose={() => setAsks(false)} onDo={takeOut} />}
+      {asks && <TakeOffline working={working} onClose={() => setAsks(false)} onDo={takeOffline} />}
     </>
   );
 }

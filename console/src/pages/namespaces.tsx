@@ -21,7 +21,7 @@ function ToStages() {
   const show = given.get('show');
   if (stages) params.set('stages', stages);
   if (show) params.set('show', show);
-  // The config may stand on any page of the list.
+  // The config may be on any page of the list.
   if (show) params.set('name', show.slice(show.indexOf('/') + 1));
   return <Navigate to={{ pathname: '/configs/stages', search: params.toString() }} replace />;
 }

@@ -19,14 +19,14 @@ import { Hour } from './overview/hour';
 import type { Found } from './overview/lost';
 import { NodeProblems } from './overview/nodes';
 import { FailingWebhooks, WaitingProposals } from './overview/notices';
-import { TakenOut } from './overview/out';
+import { OfflineInstances } from './overview/offline';
 import { LostServices, UnhealthyServices } from './overview/services';
 import { isFailing, useHooks } from './webhooks/hooks';
 
 /** Code of Nacos for a node that cannot do its work. */
 const NOT_READY = 30000;
 
-/** Asked by everybody: the state of the nodes is for administrators only. */
+/** Any user may ask this; the state of the nodes is for administrators only. */
 function useReadiness() {
   const { isSuccess, error } = useQuery({
     queryKey: ['readiness'],
@@ -107,7 +107,7 @@ export function Overview() {
         </>
       )}
       <WaitingProposals />
-      {out > 0 && <TakenOut count={out} />}
+      {out > 0 && <OfflineInstances count={out} />}
       <Shortcuts />
       {isUnused && <Connect config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}
       {!(isEmpty && isUnused) && (
@@ -139,7 +139,7 @@ function Shortcuts() {
   );
 }
 
-/** Whoever reaches the ports may do everything. */
+/** The warning that client authentication is disabled. */
 function Open() {
   const { t } = useTranslation();
   return (

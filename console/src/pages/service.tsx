@@ -8,7 +8,7 @@ import { type ServiceName, change, enable, idOf, named } from '../lib/instances'
 import { useRefresh, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
-import { CoveredValue } from '../ui/covered';
+import { MaskedValue } from '../ui/masked';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters } from '../ui/parts';
 import { NamespaceName, UnknownNamespace } from '../ui/namespace';
@@ -24,7 +24,7 @@ import { servicePath } from './services';
 
 const placeOf = (one: Instance): string => `${one.site ?? ''} ${one.clusterName}`;
 
-const takesTraffic = (one: Instance): boolean => one.healthy && one.enabled && one.weight > 0;
+const receivesTraffic = (one: Instance): boolean => one.healthy && one.enabled && one.weight > 0;
 
 const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): boolean => useRights().one('w', 'naming', namespaceId, groupName, serviceName);
 
@@ -56,7 +56,7 @@ export function ServicePage() {
             <Link to="/services">{t('Services')}</Link> / <NamespaceName id={namespaceId} /> / {groupName}
           </>
         }
-        about={all.length > 0 && t('{{some}} of {{all}} instances receive traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
+        about={all.length > 0 && t('{{some}} of {{all}} instances receive traffic.', { some: all.filter(receivesTraffic).length, all: all.length })}
       />
       <DnsName service={service} saysOff={tab === 'settings'} />
       <Tabs
@@ -103,18 +103,18 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const holds = (one: Instance): boolean =>
     `${withPort(one)} ${Object.entries(one.metadata).map(([name, value]) => `${name}=${value}`).join(' ')}`.includes(typed.trim());
   const shown = all.filter(holds);
-  const weights = all.filter(takesTraffic).reduce((sum, one) => sum + one.weight, 0);
+  const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
-  const share = (one: Instance): string => `${takesTraffic(one) ? Math.max(1, Math.round((one.weight / weights) * 100)) : 0} %`;
-  // Instances of another registry stand apart, after those of this cluster.
+  const share = (one: Instance): string => `${receivesTraffic(one) ? Math.max(1, Math.round((one.weight / weights) * 100)) : 0} %`;
+  // Instances of a remote registry are listed separately, after those of this cluster.
   const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))].sort(([one], [other]) => (one < other ? -1 : 1));
   const id = (one: Instance): string => idOf(service, one);
   // By their ids: the list is read again while the dialog is open.
   const taken = new Set(taking?.map(id));
-  const staying = all.filter(one => takesTraffic(one) && !taken.has(id(one))).length;
+  const staying = all.filter(one => receivesTraffic(one) && !taken.has(id(one))).length;
   // Below the protection threshold, callers get unhealthy instances too.
   const isProtected = useIsProtected(service, taking !== null);
-  const isIdle = !all.some(one => taken.has(id(one)) && takesTraffic(isProtected ? { ...one, healthy: true } : one));
+  const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(isProtected ? { ...one, healthy: true } : one));
   const selected = all.filter(one => chosen.has(id(one)));
   const toggle = (one: Instance): void => {
     const now = new Set(chosen);
@@ -133,7 +133,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
         <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
         {places.map(([place, { site, cluster }]) => {
           const own = shown.filter(one => placeOf(one) === place);
-          const some = own.filter(takesTraffic).length;
+          const some = own.filter(receivesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
           const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
           return (
@@ -163,7 +163,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                   <td className="no-phone second mono">
                     {Object.entries(one.metadata).map(([name, value]) => (
                       <span key={name} className="pair">
-                        <Colons text={name} dots />=<CoveredValue name={name} value={value} />
+                        <Colons text={name} dots />=<MaskedValue name={name} value={value} />
                       </span>
                     ))}
                   </td>

@@ -128,7 +128,7 @@ export function Services() {
                             )}
                           </span>
                         )}
-                        {one.isProtected && <span className="tag">{t('protection threshold reached: all instances are returned')}</span>}
+                        {one.isProtected && <span className="under warn lines">{t('protection threshold reached: all instances are returned')}</span>}
                         {one.lacksDnsName && <span className="tag">{t('not reachable by DNS')}</span>}
                       </td>
                       <td className="n no-phone second">{told?.[at]?.subscribers}</td>

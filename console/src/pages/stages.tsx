@@ -1,17 +1,17 @@
-// A row per config, a column per namespace: what differs between the stages, and bringing configs from one to another.
+// A row per config, a column per namespace: what differs between environments, and promotion from one to another.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../api';
-import { type Row, STAGES_MAX, canBring, findStages, guessStages, nameOf } from '../lib/stages';
+import { type Row, STAGES_MAX, canPromote, findStages, guessStages, nameOf } from '../lib/stages';
 import { useNamespaces, useReadable, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName, useNamespaceName } from '../ui/namespace';
 import { Head, Pager, SearchField, filterNow, useFilters } from '../ui/parts';
-import { Bring } from './stages/bring';
+import { Promote } from './stages/promote';
 import { KeysOfBrowser } from './stages/differ';
 import { Table } from './stages/table';
 
@@ -80,7 +80,7 @@ function Compared({ stages }: { stages: string[] }) {
   const chooseAll = async (): Promise<void> => {
     const { totalCount, pageItems } = query.data!.configs;
     const all = totalCount > pageItems.length ? (await findStages({ ...search, pageNo: 1, pageSize: totalCount })).configs.pageItems : pageItems;
-    choose(all.filter(row => canBring(row, stages, from, to, rights)), true);
+    choose(all.filter(row => canPromote(row, stages, from, to, rights)), true);
   };
   const [brought, setBrought] = useState<{ names: ConfigName[]; to: string } | null>(null);
   const bring = (rows: Row[], namespaceId: string, to: string): void => setBrought({ names: rows.map(({ groupName, dataId }) => ({ namespaceId, groupName, dataId })), to });
@@ -153,7 +153,7 @@ function Compared({ stages }: { stages: string[] }) {
               chosen={chosen}
               onChoose={choose}
               onChooseAll={isChosen => (isChosen ? void attempt(chooseAll) : choose([...chosen.values()], false))}
-              onBring={(row, from, to) => bring([row], from, to)}
+              onPromote={(row, from, to) => bring([row], from, to)}
             />
           </>
         )}
@@ -173,7 +173,7 @@ function Compared({ stages }: { stages: string[] }) {
           </div>
         )}
       </div>
-      {brought && <Bring {...brought} onDone={() => brought.to === to && choose(brought.names.map(name => ({ ...name, cells: [] })), false)} onClose={() => setBrought(null)} />}
+      {brought && <Promote {...brought} onDone={() => brought.to === to && choose(brought.names.map(name => ({ ...name, cells: [] })), false)} onClose={() => setBrought(null)} />}
     </>
   );
 }

@@ -1,4 +1,4 @@
-// Systems that are told of changes, such as a chat.
+// Webhooks: systems that are notified of changes, such as a chat.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -10,7 +10,7 @@ import { Listed } from '../ui/about';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
 import { CopyButton } from '../ui/copy';
-import { CoveredText } from '../ui/covered';
+import { MaskedText } from '../ui/masked';
 import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Dialog, FormDialog, Head, Time } from '../ui/parts';
@@ -56,7 +56,7 @@ export function Webhooks() {
                 <tr key={hook.number}>
                   <th scope="row">
                     {hook.name}
-                    <Told hook={hook} />
+                    <Notice hook={hook} />
                   </th>
                   <td className="no-phone second">
                     {hook.host}{punct(', ')}{formNames[hook.form] ?? hook.form}
@@ -133,7 +133,7 @@ export function Webhooks() {
       </Dialog>
       <Dialog title={answered?.isAccepted ? t('Test message delivered') : t('Test message failed')} open={answered !== null} onClose={() => setAnswered(null)}>
         {answered?.error && <p className="bad">{inOwnWords(answered.error)}</p>}
-        {answered?.answer && <CoveredText text={answered.answer} />}
+        {answered?.answer && <MaskedText text={answered.answer} />}
         <div className="row end">
           <button type="button" className="button main" onClick={() => setAnswered(null)}>
             {t('Close')}
@@ -144,8 +144,8 @@ export function Webhooks() {
   );
 }
 
-/** Which changes a webhook is told. */
-function Told({ hook: { kinds, namespaceId, groupName, dataId } }: { hook: Hook }) {
+/** The events that a webhook receives. */
+function Notice({ hook: { kinds, namespaceId, groupName, dataId } }: { hook: Hook }) {
   const names = useKindNames();
   const filters = [...kinds.map(kind => names[kind] ?? kind), namespaceId && <NamespaceName id={namespaceId} />, groupName, dataId].filter(Boolean);
   if (filters.length === 0) return null;

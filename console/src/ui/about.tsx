@@ -38,7 +38,7 @@ export function TargetName({ target: { name, path, isNamespace, isText } }: { ta
   return path ? <Link to={path}>{shown}</Link> : shown;
 }
 
-/** The target, and what is told below its name: where it is, and what else the row says. */
+/** The target, and below its name its location and the other details of the row. */
 export function useAbout(row: AuditRow): { target: Target; about: ReactNode[] } {
   const { t, i18n } = useTranslation();
   const target = targetOf(row);

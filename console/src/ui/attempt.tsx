@@ -9,7 +9,7 @@ type Work = () => Promise<unknown>;
 
 export const AttemptContext = createContext<(work: Work) => Promise<void>>(async work => void (await work()));
 
-/** Does the work, and has the frame of the page tell when it fails. */
+/** Runs the work. The frame of the page shows a failure. */
 export const useAttempt = () => useContext(AttemptContext);
 
 interface Failure {

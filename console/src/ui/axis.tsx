@@ -1,4 +1,4 @@
-// Lines and events over one time axis: what came first stands further left.
+// Lines and events over one time axis.
 
 import { useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';

@@ -13,7 +13,7 @@ import { Dialog } from './parts';
 import { Release } from './release';
 
 /** `atMs`: the change at this moment, as the audit names it; else the last one. */
-export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: number; onClose: () => void }) {
+export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs?: number; onClose: () => void }) {
   const { t, i18n } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   // What was read stays as it is until the server refuses it.

@@ -12,7 +12,7 @@ interface State {
   error: Error | null;
 }
 
-/** A page that fails is told in its place. The navigation stays. */
+/** A page that fails is replaced by its error. The navigation stays. */
 export class Boundary extends Component<Props, State> {
   override state: State = { at: this.props.at, error: null };
 

@@ -1,4 +1,4 @@
-// What one publish or deletion of a config has changed, shown where somebody asks who has done it.
+// The diff of one publish or deletion, opened from an audit row.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
@@ -11,14 +11,14 @@ import { PAGE_SIZE, version } from '../lib/versions';
 import { part } from '../lib/part';
 import { reasonInWords } from '../lib/reasons';
 import { useRights } from '../session';
-import { TakeBack } from './back';
+import { RollBackDialog } from './back';
 import { Empty, Loaded } from './loaded';
 import { NamespaceName } from './namespace';
 import { Dialog, Time } from './parts';
 
-const Difference = part(() => import('./editor'), 'Difference');
+const Diff = part(() => import('./editor'), 'Diff');
 
-/** Rows of the history that are searched for the change; the server gives no more at once. */
+/** Rows of the history that are searched for the change; the server returns no more in one page. */
 const ROWS_MAX = 500;
 
 interface Change {
@@ -37,7 +37,7 @@ function searchFor(rows: HistoryRow[], at: number): string {
   return new URLSearchParams({ ...(at >= PAGE_SIZE && { page: String(Math.floor(at / PAGE_SIZE) + 1) }), ...(before ? { one: before.id, other: id } : { one: id }) }).toString();
 }
 
-/** The row of the history with the same moment has the text from before; the version has the one from after. */
+/** The row of the history with the same moment has the content from before; the version has the one from after. */
 async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
   const at = pageItems.findIndex(one => one.modifyTime === atMs && one.publishType !== 'gray');
@@ -54,7 +54,7 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
   };
 }
 
-export function useCanTakeBack(name: ConfigName | undefined): boolean {
+export function useCanRollBack(name: ConfigName | undefined): boolean {
   const rights = useRights();
   return name !== undefined && rights.one('w', 'config', name.namespaceId, name.groupName, name.dataId);
 }
@@ -64,9 +64,9 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
   const target = targetOf(row);
   const name = target.config!;
   const query = useQuery({ queryKey: ['change', name, row.atMs], queryFn: () => changeAt(name, row.atMs), staleTime: Infinity });
-  const canTakeBack = useCanTakeBack(name);
+  const canRollBack = useCanRollBack(name);
   const [goesBack, setGoesBack] = useState(false);
-  if (goesBack) return <TakeBack name={name} atMs={row.atMs} onClose={onClose} />;
+  if (goesBack) return <RollBackDialog name={name} atMs={row.atMs} onClose={onClose} />;
   return (
     <Dialog title={target.name} open onClose={onClose} wide>
       <p className="second">
@@ -78,7 +78,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
             <>
               {found.reason && <p>{reasonInWords(found.reason)}</p>}
               <Suspense fallback={<div className="editor" />}>
-                <Difference before={found.before} after={found.after} type={found.type} labels={[t('Before'), t('After')]} />
+                <Diff before={found.before} after={found.after} type={found.type} labels={[t('Before'), t('After')]} />
               </Suspense>
             </>
           )
@@ -88,7 +88,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
         <Link className="button" to={`${target.path}/history?${query.data?.search ?? ''}`} onClick={onClose}>
           {t('Open history')}
         </Link>
-        {canTakeBack && query.data && (
+        {canRollBack && query.data && (
           <button type="button" className="button" onClick={() => setGoesBack(true)}>
             {t('Roll back…')}
           </button>

@@ -1,5 +1,5 @@
-// The editor and the view of differences. Both cover passwords, except the one that is being typed. In a chunk of their own:
-// most pages do not need them.
+// The editor and the view of diffs. Both mask passwords, except the one that is being typed. In a chunk of their own: most pages do
+// not need them.
 
 import { defaultKeymap, history, historyKeymap, indentLess, indentMore } from '@codemirror/commands';
 import { html } from '@codemirror/lang-html';
@@ -18,13 +18,13 @@ import { tags } from '@lezer/highlight';
 import { type RefObject, useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { inOwnWords } from '../i18n/server';
-import type { Mistake } from '../lib/checker';
+import type { SyntaxIssue } from '../lib/checker';
 import { HIDDEN, markOf } from '../lib/hidden';
 import { secretsIn } from '../lib/secrets';
-import { CoverBar, useShown } from './covered';
-import { cover, covers, coversOf, docOf, forOneColumn, marginOf } from './editor/cover';
+import { MaskBar, useShown } from './masked';
+import { mask, masks, masksOf, docOf, forOneColumn, marginOf } from './editor/mask';
 
-/** Puts what is in the editor into a text. Large ones take milliseconds, so this is not done for each key. */
+/** Reads the content of the editor. Large content takes milliseconds, so this is not done for each key. */
 export type Read = () => string;
 
 const colours = HighlightStyle.define([
@@ -44,7 +44,7 @@ const languages: Record<string, () => Extension> = {
 const language = new Compartment();
 const inLanguage = (type: string): Extension => languages[type]?.() ?? [];
 
-/** A change by the page, not by somebody who types. */
+/** A change by the page, not by the user. */
 const byPage = Annotation.define<boolean>();
 
 /** Texts of CodeMirror in the language of the page. */
@@ -84,14 +84,14 @@ const basics = (type: string): Extension[] => [
   foldGutter(),
   bracketMatching(),
   hiddenCharacters,
-  covers,
+  masks,
   syntaxHighlighting(colours),
   language.of(inLanguage(type)),
-  // Nothing is out of sight, also where two texts share the window.
+  // Long lines wrap, so that both halves of a diff are fully visible.
   EditorView.lineWrapping,
 ];
 
-/** Tab indents after something was typed or selected. Until then it goes on to the next control, as everywhere. */
+/** Tab indents after something was typed or selected. Until then it continues to the next control, as everywhere. */
 function tab(): Extension {
   let hasTyped = false;
   const indents = (view: EditorView): boolean => hasTyped || !view.state.selection.main.empty;
@@ -131,10 +131,10 @@ const readable = (type: string, label: string): Extension[] => [
   EditorView.contentAttributes.of({ 'aria-label': label, tabindex: '0' }),
 ];
 
-/** Marks the line of a mistake. */
-function mark(view: EditorView, mistake: Mistake | null | undefined): void {
-  const found = mistake?.line ? [view.state.doc.line(Math.min(mistake.line, view.state.doc.lines))] : [];
-  view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: inOwnWords(mistake!.message) }))));
+/** Marks the line of a syntax error. */
+function mark(view: EditorView, issue: SyntaxIssue | null | undefined): void {
+  const found = issue?.line ? [view.state.doc.line(Math.min(issue.line, view.state.doc.lines))] : [];
+  view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: inOwnWords(issue!.message) }))));
 }
 
 /** The whole text is searched for passwords after such a pause in typing, ms. */
@@ -161,18 +161,18 @@ export interface EditorProps {
   text: string;
   /** Grows when the page changes the text, for example to format it. What is typed is here already. */
   edition?: number;
-  /** Grows when a draft is published or discarded, which covers all passwords again. */
+  /** Grows when a draft is published or discarded, which masks all passwords again. */
   round?: number;
   type: string;
   label: string;
-  mistake?: Mistake | null;
-  /** Whoever has opened it to write can begin at once. */
+  issue?: SyntaxIssue | null;
+  /** Focuses the editor when it opens. */
   autoFocus?: boolean;
   /** Without it, the text can only be read. */
   onChange?: (read: Read) => void;
 }
 
-export function Editor({ text, edition = 0, round = 0, type, label, mistake, autoFocus, onChange }: EditorProps) {
+export function Editor({ text, edition = 0, round = 0, type, label, issue, autoFocus, onChange }: EditorProps) {
   const place = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
   const phrases = usePhrases();
@@ -183,18 +183,18 @@ export function Editor({ text, edition = 0, round = 0, type, label, mistake, aut
   const [isShown, show] = useShown(`${round} ${label}`);
   /** Whether a password was typed into this edition. It needs the button, too. */
   const [hasTyped, setHasTyped] = useShown(scanned);
-  const coverAll = (staysOpen: boolean): boolean => {
+  const maskAll = (staysOpen: boolean): boolean => {
     const now = view.current!;
     const held = isShown ? '' : now.state.doc.toString();
     const spans = held === scanned.text ? scanned.spans : secretsIn(held, type);
-    cover(now, spans, isShown ? null : type, { staysOpen });
+    mask(now, spans, isShown ? null : type, { staysOpen });
     return spans.length > 0;
   };
-  const change = useChange(onChange, () => coverAll(true) && scanned.spans.length === 0 && setHasTyped(true));
+  const change = useChange(onChange, () => maskAll(true) && scanned.spans.length === 0 && setHasTyped(true));
   useEffect(() => {
     const made = new EditorView({
       parent: place.current!,
-      // In another language, it goes on with what is typed.
+      // In another language, it continues with what is typed.
       doc: view.current?.state.doc ?? text,
       extensions: [phrases, canChange ? writable(type, label, change) : readable(type, label)],
     });
@@ -215,18 +215,18 @@ export function Editor({ text, edition = 0, round = 0, type, label, mistake, aut
     }
     // eslint-disable-next-line react-hooks/exhaustive-deps
   }, [edition]);
-  const coverAnew = useEffectEvent(() => void coverAll(false));
-  useEffect(() => coverAnew(), [isShown, scanned, round, type, label, phrases, canChange]);
-  useEffect(() => mark(view.current!, mistake), [mistake]);
+  const maskAgain = useEffectEvent(() => void maskAll(false));
+  useEffect(() => maskAgain(), [isShown, scanned, round, type, label, phrases, canChange]);
+  useEffect(() => mark(view.current!, issue), [issue]);
   return (
     <>
-      {(scanned.spans.length > 0 || hasTyped) && <CoverBar isShown={isShown} onChange={show} />}
+      {(scanned.spans.length > 0 || hasTyped) && <MaskBar isShown={isShown} onChange={show} />}
       <div className="editor" ref={place} />
     </>
   );
 }
 
-export interface DifferenceProps {
+export interface DiffProps {
   before: string;
   after: string;
   /** Grows when the page changes the second text. */
@@ -238,7 +238,7 @@ export interface DifferenceProps {
 }
 
 /** Two texts side by side; on a narrow screen one below the other. */
-export function Difference({ before, after, edition = 0, type, labels, onChange }: DifferenceProps) {
+export function Diff({ before, after, edition = 0, type, labels, onChange }: DiffProps) {
   const { t } = useTranslation();
   const place = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | MergeView | null>(null);
@@ -249,21 +249,21 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
   const fixed = canChange ? '' : after;
   const compared = useMemo(() => {
     const [older, newer] = [docOf(before), docOf(after)];
-    return { older, newer, covers: coversOf(older, newer, type) };
+    return { older, newer, masks: masksOf(older, newer, type) };
     // eslint-disable-next-line react-hooks/exhaustive-deps
   }, [before, fixed, type, edition, phrases, first, second]);
   const [isShown, show] = useShown(compared);
-  /** The covers as they were at the last pause in typing. */
-  const [typed, setTyped] = useState<{ of: typeof compared; covers: typeof compared.covers } | null>(null);
-  const coverAll = (staysOpen: boolean): typeof compared.covers => {
-    const { older, newer, covers } = compared;
+  /** The masks as they were at the last pause in typing. */
+  const [typed, setTyped] = useState<{ of: typeof compared; masks: typeof compared.masks } | null>(null);
+  const maskAll = (staysOpen: boolean): typeof compared.masks => {
+    const { older, newer, masks } = compared;
     const made = view.current!;
     const edited = made instanceof MergeView ? made.b : made;
     const { doc } = edited.state;
-    const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? covers : coversOf(older, doc, type);
+    const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? masks : masksOf(older, doc, type);
     const kind = isShown ? null : type;
-    cover(edited, ofNewer, kind, { note: t('value changed'), unpairedNote: t('added'), staysOpen });
-    if (made instanceof MergeView) cover(made.a, ofOlder, kind, { note: t('value changed'), unpairedNote: doc.length > 0 ? t('removed') : '' });
+    mask(edited, ofNewer, kind, { note: t('value changed'), unpairedNote: t('added'), staysOpen });
+    if (made instanceof MergeView) mask(made.a, ofOlder, kind, { note: t('value changed'), unpairedNote: doc.length > 0 ? t('removed') : '' });
     else {
       const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
       if (!now.eq(wanted)) made.dispatch({ effects: originalDocChangeEffect(made.state, ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length)) });
@@ -273,15 +273,15 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
   };
   const onKey = (read: Read): void => {
     // In one column, a key can bring up a removed line whose password is not replaced yet.
-    if (!isShown && compared.covers[0].length > 0) place.current!.classList.add('is-typing');
+    if (!isShown && compared.masks[0].length > 0) place.current!.classList.add('is-typing');
     onChange?.(read);
   };
-  const change = useChange(onKey, () => !isShown && setTyped({ of: compared, covers: coverAll(true) }));
+  const change = useChange(onKey, () => !isShown && setTyped({ of: compared, masks: maskAll(true) }));
   useEffect(() => {
-    const { older, newer, covers } = compared;
+    const { older, newer, masks } = compared;
     const parent = place.current!;
     const edited = [phrases, canChange ? writable(type, second, change) : readable(type, second)];
-    const margin = marginOf(older, newer, covers);
+    const margin = marginOf(older, newer, masks);
     const collapseUnchanged = margin === null ? undefined : { margin, minSize: 6 };
     const made = matchMedia('(max-width: 719px)').matches
       ? new EditorView({
@@ -298,18 +298,18 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
     view.current = made;
     return () => made.destroy();
   }, [compared, type, first, second, canChange, phrases, change]);
-  const coverAnew = useEffectEvent(() => void coverAll(false));
-  useEffect(() => coverAnew(), [compared, isShown, type, canChange, t]);
-  const sides = typed?.of === compared ? typed.covers : compared.covers;
+  const maskAgain = useEffectEvent(() => void maskAll(false));
+  useEffect(() => maskAgain(), [compared, isShown, type, canChange, t]);
+  const sides = typed?.of === compared ? typed.masks : compared.masks;
   const changed = Math.max(...sides.map(side => side.filter(one => one.isChanged && !one.isUnpaired).length));
   return (
     <>
-      {[...compared.covers, ...sides].some(side => side.length > 0) && (
-        <CoverBar isShown={isShown} onChange={show}>
+      {[...compared.masks, ...sides].some(side => side.length > 0) && (
+        <MaskBar isShown={isShown} onChange={show}>
           {changed > 0 && !isShown && before !== '' && after !== '' && (
             <strong className="warn">{t('{{count}} masked values changed.', { count: changed })}</strong>
           )}
-        </CoverBar>
+        </MaskBar>
       )}
       {/* The signs have the colours of the lines below, which may be all that a narrow screen shows. */}
       <div className="heads" aria-hidden="true">

@@ -1,4 +1,4 @@
-// What has happened, newest first, with the difference that a change has made and the way back from it.
+// Events, newest first, with the diff and the rollback of each change.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -13,15 +13,15 @@ import { reasonInWords } from '../lib/reasons';
 import { PAGE_SIZE } from '../lib/versions';
 import { useSession } from '../session';
 import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout, useWho } from './about';
-import { TakeBack } from './back';
-import { ChangeDialog, useCanTakeBack } from './change';
+import { RollBackDialog } from './back';
+import { ChangeDialog, useCanRollBack } from './change';
 import { Columns } from './columns';
 import { NamespaceName } from './namespace';
 import { Colons } from './parts';
 
 type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 
-/** Of so many configs, the page says how many clients have the text. */
+/** Maximum number of configs for which the page shows how many clients are updated. */
 const COUNTED_MAX = 8;
 
 /** The newest publish of each config among these. A filter or the end of the period may hide a later one. */
@@ -61,7 +61,7 @@ export function Events({ all, caption, withEffect = false }: { all: Happening[];
         </tbody>
       </table>
       {asked?.what === 'difference' && <ChangeDialog row={asked.row} onClose={() => setAsked(null)} />}
-      {asked?.what === 'back' && config && <TakeBack name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
+      {asked?.what === 'back' && config && <RollBackDialog name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
     </>
   );
 }
@@ -70,7 +70,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
   const { t } = useTranslation();
   const { target, about } = useAbout(row);
   const who = useWho(row);
-  const canTakeBack = useCanTakeBack(target.config);
+  const canRollBack = useCanRollBack(target.config);
   return (
     <tr>
       <WhenCell ms={row.atMs} />
@@ -91,7 +91,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
             {t('Show diff')}
           </button>
         )}
-        {canTakeBack && (
+        {canRollBack && (
           <button type="button" className="button" onClick={() => onAsk('back')}>
             {t('Roll back…')}
           </button>
@@ -106,7 +106,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
   );
 }
 
-/** Who has the text that was published at this moment; `null`: it is not the published one any more. */
+/** Who has the content that was published at this moment; `null`: it is not the published one any more. */
 async function arrivalOf(name: ConfigName, atMs: number): Promise<{ listening: number; current: number } | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: PAGE_SIZE });
   const last = pageItems.find(one => one.publishType !== 'gray');

@@ -16,7 +16,7 @@ import { LogOut } from './logout';
 import { type Entry, isIn, tabOf, useMenu } from './menu';
 import { EarlyKeys, NO_KEYS } from './palette/early';
 import { Dialog, Tabs } from './parts';
-import { TellContext, Told, useTold } from './told';
+import { NotifyContext, Notice, useNotice } from './notice';
 import { Warning } from './warnings';
 
 const loadPalette = () => import('./palette');
@@ -24,25 +24,28 @@ const Palette = part(loadPalette, 'Palette');
 /** When the first page is there, the palette is loaded, so that it opens at once, ms. */
 const PALETTE_AFTER_MS = 2_000;
 
-/** So many entries of the menu stand in the bar of a phone. */
+/** Menu entries in the bottom bar of a phone. */
 const THUMB = 3;
 
 /** A key goes into the text of these. Boxes to tick and buttons take none. */
 const isWrittenIn = (at: HTMLElement): boolean =>
   at.isContentEditable || at.matches('textarea, select, input:not([type=checkbox], [type=radio], [type=button], [type=submit], [type=file])');
 
+/** The page in the address. The router still has the previous one while the next one loads. */
+const pathNow = (): string => location.hash.split('?')[0]!;
+
 export function Frame({ children }: { children: ReactNode }) {
   const { t } = useTranslation();
   const session = useSession();
   const { pathname } = useLocation();
-  const [{ open, at }, setOpened] = useState({ open: '', at: pathname });
-  const setOpen = (open: 'search' | 'more' | ''): void => setOpened({ open, at: pathname });
-  // On the next page it is closed, also when somebody comes back.
-  if (at !== pathname) setOpen('');
+  const [{ open, at }, setOpened] = useState({ open: '', at: '' });
+  const setOpen = (open: 'search' | 'more' | ''): void => setOpened({ open, at: pathNow() });
+  // On the next page it is closed, also when the user comes back.
+  if (open !== '' && at !== pathNow()) setOpen('');
   useTopOfNewPage(pathname);
   const main = useRef<HTMLElement>(null);
   const attempts = useAttempts();
-  const done = useTold();
+  const done = useNotice();
   useEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
       const isSlash = event.key === '/' && !event.ctrlKey && !isWrittenIn(event.target as HTMLElement);
@@ -85,7 +88,7 @@ export function Frame({ children }: { children: ReactNode }) {
   };
   return (
     <AttemptContext value={attempts.attempt}>
-      <TellContext value={done.tell}>
+      <NotifyContext value={done.notify}>
         <a
           className="skip"
           href="#main"
@@ -140,7 +143,7 @@ export function Frame({ children }: { children: ReactNode }) {
             <Silence />
             <Warning />
             {attempts.failure && <Failure {...attempts} failure={attempts.failure} />}
-            {done.told && <Told key={done.told.text} {...done} told={done.told} />}
+            {done.told && <Notice key={done.told.text} {...done} told={done.told} />}
             {entry?.tabs && tab && (
               <div className="beside-pages">
                 <Tabs label={entry.name} tabs={entry.tabs} current={tab.to} />
@@ -161,7 +164,7 @@ export function Frame({ children }: { children: ReactNode }) {
             <Own />
           </div>
         </Dialog>
-      </TellContext>
+      </NotifyContext>
     </AttemptContext>
   );
 }

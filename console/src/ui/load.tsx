@@ -14,10 +14,10 @@ import type { OfNode } from '../pages/cluster';
 import { useRights, useSession } from '../session';
 import { Axis, type Mark } from './axis';
 
-/** So many services are named on a mark. */
+/** Maximum number of services that are named on a mark. */
 const NAMED_MAX = 3;
 
-/** So many of the newest changes are counted. */
+/** Maximum number of recent changes that are counted. */
 const CHANGES_MAX = 500;
 
 /** What `Load` shows of a range; nothing is asked without one. Only administrators get the load of the nodes. */
@@ -33,7 +33,7 @@ export function useLoad(range: Range | undefined, about: Wanted) {
       const [nodes, happened] = await Promise.all([trends, whatHappened({ ...about, ...span }, sees, CHANGES_MAX)]);
       return { span, nodes, happened };
     },
-    // The axis stays while somebody types a filter.
+    // The axis stays while the user types a filter.
     placeholderData: before => (range ? before : undefined),
     refetchInterval: range === 'hour' ? 15_000 : 60_000,
     retry: false,
@@ -50,7 +50,7 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
     { name: t('Pushes'), values: sums(nodes, ['pushes'], span.fromMs, wide) },
     { name: t('Server errors'), values: sums(nodes, ['errors'], span.fromMs, wide) },
   ];
-  const tell = (one: Happening): string => {
+  const notify = (one: Happening): string => {
     if (one.act) {
       const { name, isText } = targetOf(one.act);
       return `${t(actOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
@@ -63,9 +63,9 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
     const losses = pin.rows.filter(one => one.loss && !one.isBack);
     const [lost] = losses;
     const count = pin.hasMore ? t('{{many}} changes', { many: numbered(changes, true) }) : t('{{count}} changes', { count: changes });
-    const ofServices = (lost ? losses : pin.rows.filter(one => one.loss)).map(tell);
+    const ofServices = (lost ? losses : pin.rows.filter(one => one.loss)).map(notify);
     const named = [...ofServices.slice(0, NAMED_MAX), ...(ofServices.length > NAMED_MAX ? [t('and {{count}} more', { count: ofServices.length - NAMED_MAX })] : [])];
-    const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}${punct(': ')}${tell(pin.rows[0]!)}` : count;
+    const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}${punct(': ')}${notify(pin.rows[0]!)}` : count;
     const hasChanges = changes > 0 || pin.hasMore;
     const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${inList(named)}`, hasChanges && ofChanges].filter(Boolean).join(punct('; '));
     // A red mark counts lost services, not the changes around them.

@@ -13,7 +13,7 @@ export interface Entry extends PageLink {
   icon: IconName;
   /** First parts of the addresses that belong to it. */
   owns: string[];
-  /** Pages that stand beside each other; the entry opens the first one. */
+  /** Pages that are beside each other; the entry opens the first one. */
   tabs?: PageLink[];
 }
 

@@ -1,5 +1,5 @@
-// One field that finds configs, texts, services, AI entries, proposals, machines, users and pages while somebody
-// types, and offers what can be done with them.
+// One field that finds configs, texts, services, AI entries, proposals, machines, users and pages while the user types, and offers
+// what can be done with them.
 
 import { type KeyboardEvent, useEffect, useId, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -8,13 +8,13 @@ import { enable } from '../lib/instances';
 import { FOUND } from '../lib/paths';
 import { wantedOf } from '../lib/wanted';
 import { useRefresh } from '../session';
-import { TakeBack } from './back';
+import { RollBackDialog } from './back';
 import type { Early } from './palette/early';
 import { useFinds } from './palette/finds';
 import { type Act, type Item, useGroups } from './palette/items';
 import { Dialog } from './parts';
-import { TakeOut } from './takeout';
-import { useTell } from './told';
+import { TakeOffline } from './offline';
+import { useNotify } from './notice';
 
 /** A search begins after such a pause in typing, ms. */
 const PAUSE_MS = 120;
@@ -33,23 +33,23 @@ function useLater(text: string, pauseMs: number): string {
 
 export function Palette({ early, onClose }: { early: Early; onClose: () => void }) {
   const [act, setAct] = useState<Act | null>(null);
-  if (act?.what === 'back') return <TakeBack name={act.name} onClose={onClose} />;
-  if (act?.what === 'out') return <TakeOutNow act={act} onClose={onClose} />;
+  if (act?.what === 'back') return <RollBackDialog name={act.name} onClose={onClose} />;
+  if (act?.what === 'out') return <TakeOfflineNow act={act} onClose={onClose} />;
   return <Find early={early} onClose={onClose} onAct={setAct} />;
 }
 
-function TakeOutNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onClose: () => void }) {
+function TakeOfflineNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const tell = useTell();
+  const notify = useNotify();
   return (
-    <TakeOut
+    <TakeOffline
       working={act.working}
       seconds={HALF_HOUR_S}
       onClose={onClose}
       onDo={async (some, seconds) => {
         await enable(some, false, seconds);
-        tell({ text: t('Took {{count}} instances offline.', { count: some.length }), undo: () => enable(some, true) });
+        notify({ text: t('Took {{count}} instances offline.', { count: some.length }), undo: () => enable(some, true) });
         await refresh();
       }}
     />

@@ -67,7 +67,7 @@ export function Colons({ text, dots = false }: { text: string; dots?: boolean })
   ));
 }
 
-/** One mark for one machine; many become a few that stand for all. */
+/** One mark for each machine. Large numbers are scaled down. */
 export function Cells({ fine, bad = 0, out = 0, label }: { fine: number; bad?: number; out?: number; label: string }) {
   const most = 24;
   const total = Math.max(1, fine + bad + out);
@@ -218,7 +218,7 @@ export function FormDialog({
 export const filterNow = (name: string): string => addressNow().get(name) ?? '';
 const addressNow = (): URLSearchParams => new URLSearchParams(/\?[^#]*/.exec(window.location.hash)?.[0]);
 
-/** What is searched stands in the address, so that a page can be sent to somebody. */
+/** Filters are in the URL, so that a page can be shared. */
 export function useFilters(): [(name: string) => string, (changes: Record<string, string>) => void] {
   const [params, setParams] = useSearchParams();
   const set = (changes: Record<string, string>): void => {

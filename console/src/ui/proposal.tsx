@@ -1,7 +1,7 @@
 // A proposal wherever it is named: its title, and a label for its state.
 
 import { useTranslation } from 'react-i18next';
-import { type Proposal, isHurried, namesOf } from '../lib/proposals';
+import { type Proposal, isEmergencyPublished, namesOf } from '../lib/proposals';
 import { inList } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
 import '../styles/release.css';
@@ -20,7 +20,7 @@ export function ProposalState({ proposal }: { proposal: Proposal }) {
   const { phase, isOutdated, isApproved, error, given, needed, schedule } = proposal;
   const stateOf = (): [text: string, tone: string] => {
     if (phase === 'published') return [t('Published'), 'is-good'];
-    if (isHurried(proposal)) return [t('Published without approval'), 'is-good'];
+    if (isEmergencyPublished(proposal)) return [t('Published without approval'), 'is-good'];
     if (phase === 'rejected') return [t('Rejected'), 'is-bad'];
     if (phase === 'withdrawn') return [t('Withdrawn'), ''];
     if (isOutdated) return [t('Outdated'), 'is-bad'];

@@ -1,5 +1,5 @@
-// The one way from a change to the clients: the difference and the syntax, then what the rules allow this user (publish,
-// propose, emergency), a trial or a time. What follows a release is in release/after.tsx.
+// The dialog for every release: diff and syntax check, then what the rules allow this user (publish, propose, emergency), a gray
+// release or a schedule. What follows a release is in release/after.tsx.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } from 'react';
@@ -10,17 +10,17 @@ import { inOwnWords } from '../i18n/server';
 import { messageOf, sentence } from '../lib/format';
 import { partsOf } from '../lib/moments';
 import { configPath } from '../lib/paths';
-import { type ConfigRights, variantFor } from '../lib/published';
-import { type Change, type Released, type Route, asVariant, inParts, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
+import { type ConfigRights, grayKeyFor } from '../lib/published';
+import { type Change, type Released, type Route, asGray, inParts, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
 import { useRefresh, useRights } from '../session';
 import { Dialog, Field, isTyping } from './parts';
 import { lookAhead } from './release/allowed';
-import { Preview, mistakesOf } from './release/preview';
+import { Preview, syntaxIssuesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/time';
-import { useFirstStep } from './release/trial';
-import { useTell } from './told';
+import { useFirstStep } from './release/firststep';
+import { useNotify } from './notice';
 
-/** What somebody has chosen beside the usual route: to propose without need, or an emergency. */
+/** What the user has chosen instead of the usual route: a voluntary proposal, or an emergency publish. */
 export type Choice = 'usual' | 'propose' | 'emergency';
 
 /** What is typed in the dialog. */
@@ -33,8 +33,8 @@ export interface Typed {
 export interface Outcome<Answer> {
   answer: Answer;
   isProposed: boolean;
-  /** One address gets the text, as a variant. */
-  isTrial: boolean;
+  /** It was published as a gray version for one address. */
+  startsGray: boolean;
   /** As they were sent. */
   changes: readonly Change[];
 }
@@ -48,7 +48,7 @@ export interface ReleaseProps<Answer> {
   changes?: readonly Change[];
   /** Makes the release by a route. It is asked for dry runs, too. */
   send?: (route: Route) => Promise<Answer>;
-  /** Above the differences. */
+  /** Above the diffs. */
   children?: ReactNode;
   /** Shows the answer to the dry run. */
   preview?: (dry: Answer) => ReactNode;
@@ -67,22 +67,22 @@ export interface ReleaseProps<Answer> {
   /** First value of "Why". */
   reason?: string;
   /** What the dialog opens with. */
-  begin?: Partial<Omit<Typed, 'why'>> & { choice?: Choice; isTrial?: boolean };
+  begin?: Partial<Omit<Typed, 'why'>> & { choice?: Choice; startsGray?: boolean };
   /** For a button that needs no question: the dialog appears only if the release cannot simply be published. */
   atOnce?: boolean;
-  /** Told above the page after publishing, with the arrival and the way back. */
+  /** The notice after publishing, which also shows the updated clients and Undo. */
   done?: string | ((answer: Answer) => string);
-  /** What Undo opens, if not the undo of the release; `false`: there is no way back. */
+  /** What Undo opens, if not the undo of the release; `false`: there is no Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
   /** The fields are only a first step: `action` leads to another dialog, which makes the release. */
   onNext?: () => void;
   onDone?: (outcome: Outcome<Answer>) => unknown;
-  /** Somebody else was quicker. Without it, all queries are asked anew, which brings other `changes`. */
+  /** Handles a concurrent change. Without it, all queries are reloaded, which brings other `changes`. */
   onConflict?: (typed: Typed) => unknown;
   onClose: () => void;
 }
 
-/** Whoever opens the dialog can type the reason at once, while the top of the difference stays in sight. */
+/** Focuses the change description without scrolling the diff out of view. */
 function focusIfFirst(field: HTMLInputElement | null): void {
   if (field && field.form?.querySelector('input, select, textarea') === field) field.focus({ preventScroll: true });
 }
@@ -95,21 +95,21 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const typed: Typed = { why: props.reason ?? '', emergency: begin?.emergency ?? '', when: begin?.when ?? partsOf(undefined), ...given };
   const [isTouched, setIsTouched] = useState(false);
   const [leaves, setLeaves] = useState(false);
-  const { changes, step, isTrial, setIsTrial, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
-  const { make, busy, error, hasFailed } = useMaking(props, { changes, isTrial, send, lookAgain, freeze });
+  const { changes, step, startsGray, setStartsGray, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
+  const { make, busy, error, hasFailed } = useMaking(props, { changes, startsGray, send, lookAgain, freeze });
 
   const needsOthers = !onNext && (isRevision || !rights.write || rights.approvals > 0);
-  const mayHurry = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
-  const way = onNext ? 'now' : choice === 'emergency' && mayHurry ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
+  const canSkipApproval = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
+  const way = onNext ? 'now' : choice === 'emergency' && canSkipApproval ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
   const hasTime = way === 'propose' && rights.write;
-  const isMistaken = mistakes.some(Boolean);
+  const hasSyntaxError = mistakes.some(Boolean);
   const routeOf = (): Route => {
     const reason = typed.why.trim();
     if (way === 'emergency') return { reason, emergencyReason: typed.emergency.trim() };
     return way === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(typed.when) : undefined };
   };
 
-  const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers && isTrial === Boolean(begin?.isTrial));
+  const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers && startsGray === Boolean(begin?.startsGray));
   const hasBegun = useRef(false);
   const makeAtOnce = useEffectEvent(() => void make(routeOf, typed));
   useEffect(() => {
@@ -121,8 +121,8 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   // Under a rule, the obstacle is one for the proposal.
   const blocked = obstacle && !isConflict(obstacle) && way !== 'emergency' ? messageOf(obstacle) : '';
   const labels = {
-    now: isTrial ? t('Start gray release') : isMistaken && !blocked ? t('Publish anyway') : action,
-    propose: hasTime && isSet(typed.when) && !needsOthers ? t('Schedule') : isMistaken && !blocked ? t('Propose anyway') : t('Propose'),
+    now: startsGray ? t('Start gray release') : hasSyntaxError && !blocked ? t('Publish anyway') : action,
+    propose: hasTime && isSet(typed.when) && !needsOthers ? t('Schedule') : hasSyntaxError && !blocked ? t('Propose anyway') : t('Propose'),
     emergency: t('Publish now'),
   };
   const isBarred = busy || !isReady || isLooking;
@@ -147,11 +147,11 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         {children}
         <Preview changes={changes} mistakes={mistakes} />
         {dry !== undefined && preview?.(dry)}
-        {!isMistaken && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(inOwnWords(warning))}</p>)}
+        {!hasSyntaxError && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(inOwnWords(warning))}</p>)}
         {parts > 1 && <p className="warn">{t('This release is large and is published in {{parts}} batches.', { parts })}</p>}
         {step && (
           <label className="pick">
-            <input type="checkbox" checked={isTrial} onChange={event => setIsTrial(event.target.checked)} />
+            <input type="checkbox" checked={startsGray} onChange={event => setStartsGray(event.target.checked)} />
             {t('Gray release to {{address}} first ({{reached}} of {{all}} clients)', { ...step })}
           </label>
         )}
@@ -198,9 +198,9 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             </button>
             {way === 'now' && !blocked && !onNext && other('propose', t('Propose or schedule…'))}
             {way === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
-            {way === 'propose' && mayHurry && other('emergency', t('Emergency publish…'), 'danger')}
+            {way === 'propose' && canSkipApproval && other('emergency', t('Emergency publish…'), 'danger')}
             {way === 'emergency' && other('usual', t('Propose instead'))}
-            <button key="send" type="submit" className={`button ${way === 'emergency' || isMistaken || (danger && way === 'now') ? 'final' : 'main'}`} disabled={isBarred || blocked !== ''}>
+            <button key="send" type="submit" className={`button ${way === 'emergency' || hasSyntaxError || (danger && way === 'now') ? 'final' : 'main'}`} disabled={isBarred || blocked !== ''}>
               {labels[way]}
             </button>
           </div>
@@ -216,22 +216,22 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const userRights = useRights();
   /** Grows with each refusal: what the page knew of the rules is old then. */
   const [round, setRound] = useState(0);
-  const [wantsTrial, setIsTrial] = useState(begin?.isTrial ?? false);
+  const [wantsGray, setStartsGray] = useState(begin?.startsGray ?? false);
   /** While a release is on its way, the page learns of it before the dialog closes. */
   const [frozen, freeze] = useState<readonly Change[] | null>(null);
   const [only] = wanted;
-  const isForTrial = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
-  const first = useFirstStep(isForTrial ? only : undefined);
+  const canStartGray = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
+  const first = useFirstStep(canStartGray ? only : undefined);
   const step = first && first.reached < first.all ? first : null;
-  const isTrial = wantsTrial && step !== null;
-  const changes = frozen ?? (isTrial ? [asVariant(only!, variantFor('beta', step.address))] : wanted);
+  const startsGray = wantsGray && step !== null;
+  const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('beta', step.address))] : wanted);
   const send = own ?? ((route: Route) => sendChanges(changes, route) as Promise<Answer>);
   const mayWrite = canWrite ?? allowed?.write ?? changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
   const key = [id, round, asked, changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`)];
   // A refresh of the page does not repeat these: the release itself causes one.
   const once = { staleTime: 'static', gcTime: 0, retry: false, networkMode: 'always' } as const;
-  const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => mistakesOf(changes) });
-  // Only the server knows whether it refuses a text with a syntax error.
+  const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => syntaxIssuesOf(changes) });
+  // Only the server knows whether it refuses content with a syntax error.
   const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && Boolean(syntax.data?.some(Boolean))));
   const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => lookAhead(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
   const isCurrent = needsLook && !outlook.isPlaceholderData;
@@ -239,40 +239,40 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   return {
     changes,
     step,
-    isTrial,
-    setIsTrial,
+    startsGray,
+    setStartsGray,
     send,
     rights,
     dry: isCurrent ? outlook.data?.dry : undefined,
     obstacle: isCurrent ? outlook.data?.obstacle : undefined,
     mistakes: syntax.data ?? [],
-    // Whoever has asked for a trial must not reach everybody because its address is not known yet.
-    isLooking: outlook.isFetching || syntax.isFetching || (wantsTrial && !isTrial && frozen === null),
+    // A gray release must not reach all clients because its address is still loading.
+    isLooking: outlook.isFetching || syntax.isFetching || (wantsGray && !startsGray && frozen === null),
     lookAgain: () => setRound(before => before + 1),
     freeze,
   };
 }
 
-type Plan<Answer> = Pick<ReturnType<typeof usePlan<Answer>>, 'changes' | 'isTrial' | 'send' | 'lookAgain' | 'freeze'>;
+type Plan<Answer> = Pick<ReturnType<typeof usePlan<Answer>>, 'changes' | 'startsGray' | 'send' | 'lookAgain' | 'freeze'>;
 
-/** Sends the release, and leads on from there: to the proposal, to the trial, or to the arrival. */
-function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>, { changes, isTrial, send, lookAgain, freeze }: Plan<Answer>) {
+/** Sends the release, then opens the proposal or the gray release, or shows a notice. */
+function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>, { changes, startsGray, send, lookAgain, freeze }: Plan<Answer>) {
   const { t } = useTranslation();
   const go = useNavigate();
   const refresh = useRefresh();
-  const tell = useTell();
+  const notify = useNotify();
   const [state, setState] = useState({ busy: false, error: '', hasFailed: false });
 
   const leadOn = async (answer: Answer): Promise<void> => {
     const { release, proposal, warnings } = releasedIn(answer);
-    await onDone?.({ answer, isProposed: Boolean(proposal), isTrial, changes });
+    await onDone?.({ answer, isProposed: Boolean(proposal), startsGray, changes });
     const refreshed = refresh();
     // Without a dialog in the way, the button could be pressed again before the page has changed.
     if (atOnce) await refreshed;
     onClose();
     if (proposal) await go(`/proposals/${proposal}`);
-    else if (isTrial) await go(`${configPath(changes[0]!)}/readers`);
-    else if (done) tell({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
+    else if (startsGray) await go(`${configPath(changes[0]!)}/readers`);
+    else if (done) notify({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
   };
 
   /** Returns what the dialog says about a refusal. */

@@ -1,7 +1,7 @@
 import { useTranslation } from 'react-i18next';
 import { Field } from './parts';
 
-/** For how long instances are taken out of traffic; `seconds` is proposed. */
+/** How long instances stay offline; `seconds` is the default. */
 export function TimeOut({ seconds }: { seconds?: number }) {
   const { t } = useTranslation();
   return (

@@ -12,7 +12,7 @@ export function Warning() {
   const { pathname } = useLocation();
   const [warning, setWarning] = useState({ text: '', at: '' });
   useEffect(() => whenWarned(text => setWarning({ text, at: pathname })), [pathname]);
-  // On the next page it is over, also when somebody comes back.
+  // On the next page it is over, also when the user comes back.
   if (warning.text && warning.at !== pathname) setWarning({ text: '', at: '' });
   if (!warning.text || warning.at !== pathname) return null;
   return (

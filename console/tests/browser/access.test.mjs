@@ -250,7 +250,7 @@ test('the last administrator is not offered what the server refuses', async () =
 });
 
 test('a second administrator can be created', async () => {
-  await at.server.call('POST', '/nacos/v3/auth/user', { username: 'deputy', password: PASSWORD });
+  await at.server.ask('POST', '/v3/auth/user', { username: 'deputy', password: PASSWORD });
   const { page, wrong } = await visit(at, 'access/roles?role=ROLE_ADMIN');
   await page.getByRole('button', { name: 'Add a user…' }).click();
   const dialog = page.getByRole('dialog');
@@ -258,6 +258,5 @@ test('a second administrator can be created', async () => {
   await dialog.getByLabel('User').fill('deputy');
   await confirm(page, 'Assign');
   await page.getByRole('link', { name: 'deputy' }).waitFor();
-  await at.server.call('DELETE', '/nacos/v3/auth/role', { role: 'ROLE_ADMIN', username: 'deputy' });
   assert.deepEqual(wrong, []);
 });

@@ -18,7 +18,7 @@ const sees = (part, text) => until(`"${text}" is shown`, async () => (await part
 const putPrompt = (promptKey, version, template, more = {}) => at.server.ask('POST', `${AI}/prompt`, { promptKey, version, template, ...more });
 
 /** What programs get; `undefined`: nothing. */
-const prompt = (promptKey, more = {}) => at.server.ask('GET', '/v3/client/ai/prompt', { promptKey, ...more }).catch(error => assert.match(error.message, /no (version|prompt)/));
+const prompt = (promptKey, more = {}) => at.server.ask('GET', '/v3/client/ai/prompt', { promptKey, ...more }).catch(error => assert.match(error.message, /no version|not found/));
 
 const becomes = (name, version, template) =>
   until(`${name} ${version} is "${template}"`, async () => {
@@ -200,7 +200,7 @@ test('a draft on the server is told, and does not stand in the way', async () =>
   await putPrompt('advice', '1.0.0', 'Old');
   await at.server.ask('POST', `${AI}/prompt/draft`, { promptKey: 'advice', template: 'Unfinished' });
   const { page, wrong } = await visit(at, 'ai/prompts/public/advice');
-  await page.getByText('Version 1.0.1 is a draft on the server.').waitFor();
+  await page.getByText('Version 1.0.1 is a draft on the server').waitFor();
   await typeAtEnd(page, 'advice', 'er');
   await review(page).click();
   await sees(page.getByRole('dialog'), 'This deletes the draft 1.0.1 on the server.');
@@ -236,7 +236,7 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   await until('the version is back', async () => (await served()) === '1.0.0*,1.1.0');
   await button(page, 'Disable…').click();
   await release(page, 'Disable');
-  await page.getByText('Disabled It.').waitFor();
+  await page.getByText('This entry is disabled.').waitFor();
   await putServer('other', '1.0.0', []);
   await tab(page, 'Activity').click();
   await page.getByRole('row', { name: /weather/ }).first().waitFor();
@@ -403,7 +403,7 @@ test('a reader of one namespace sees its entries and no button that changes them
   assert.equal(await button(page, 'New prompt').count(), 0);
   await page.getByLabel('Namespace').selectOption('prod');
   await tab(page, 'Skills').click();
-  await page.getByText('No activity yet').waitFor();
+  await page.getByText('No entries yet').waitFor();
   assert.equal(await page.getByLabel('Namespace').inputValue(), 'prod');
   assert.equal(await tab(page, 'Skills').getAttribute('aria-current'), 'page');
   await go(page, 'ai/prompts/prod/answer/versions');

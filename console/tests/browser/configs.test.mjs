@@ -171,7 +171,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await dialog.getByText('Skipped: 1').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', undefined], 'a look changes nothing');
   await shoot(page, 'import');
-  if (await release(page, 'Import')) await page.getByText(/^Wrote 1 config/).waitFor();
+  if (await release(page, 'Import')) await page.getByText(/^Imported 1 config/).waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
   await server.publish('many-a', 'many-a: new', { namespaceId: 'imports', desc: 'only here' });
   await choice('OVERWRITE');
@@ -203,7 +203,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   };
   await copy('SKIP');
   await dialog.getByText('Skipped: 1').waitFor();
-  await release(page, 'Copy');
+  await release(page, 'Clone');
   assert.deepEqual(await texts('copies'), ['many-a: new', 'many-b: old']);
   await copy('OVERWRITE');
   await dialog.getByRole('button', { name: 'Continue' }).click();
@@ -328,24 +328,24 @@ test('a copy to a namespace that the user may only read becomes a proposal', asy
 });
 
 test('the list remembers its namespace, and a name that was used as an ID is marked', async () => {
-  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'live', namespaceName: 'Shop' });
-  for (const namespaceId of ['live', 'Shop']) await at.server.publish('ghost.yaml', 'a: 1', { namespaceId });
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'store', namespaceName: 'Shop' });
+  for (const namespaceId of ['store', 'Shop']) await at.server.publish('ghost.yaml', 'a: 1', { namespaceId });
   const { page, wrong } = await visit(at, 'configs');
   const menu = name => page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name, exact: true }).click();
-  await page.getByLabel('Namespace', { exact: true }).selectOption('live');
+  await page.getByLabel('Namespace', { exact: true }).selectOption('store');
   await menu('Overview');
   await page.getByRole('row', { name: /ghost\.yaml.*Shop \(unknown namespace\)/ }).waitFor();
   await menu('Configs');
-  await page.waitForURL(/configs\?namespaceId=live$/);
+  await page.waitForURL(/configs\?namespaceId=store$/);
   await page.getByLabel('Namespace', { exact: true }).selectOption('');
   await page.waitForURL(/configs$/);
   await menu('Overview');
   await page.getByRole('row', { name: /unknown namespace/ }).getByRole('link', { name: 'ghost.yaml' }).click();
-  await page.getByText('The namespace Shop has the ID “live”').waitFor();
+  await page.getByText('The namespace Shop has the ID “store”').waitFor();
   await page.getByRole('heading', { name: 'Publish to Shop (unknown namespace)' }).waitFor();
   await isAccessible(page);
   await shoot(page, 'unknown-namespace');
-  await page.getByRole('link', { name: 'Open in live' }).click();
+  await page.getByRole('link', { name: 'Open in store' }).click();
   await page.getByRole('heading', { name: 'Publish to Shop', exact: true }).waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -11,12 +11,13 @@ test('the first administrator is made with the code of the log, then everything 
   const [, code] = await until('the log has a set-up code', () => /setupCode=(\w+)/.exec(at.server.said()));
   await page.getByLabel('Setup code').fill('wrong');
   await isAccessible(page);
-  await page.getByLabel('Password').fill(PASSWORD);
+  const password = page.getByRole('textbox', { name: /^Password/ });
+  await password.fill(PASSWORD);
   await page.getByLabel('Confirm password').fill('correct hrose');
   await page.getByRole('button', { name: 'Create administrator' }).click();
   await page.getByText('The passwords do not match.').waitFor();
   await page.getByLabel('Show password').check();
-  assert.equal(await page.getByLabel('Password').getAttribute('type'), 'text');
+  assert.equal(await password.getAttribute('type'), 'text');
   await shoot(page, 'set-up');
   await page.getByLabel('Confirm password').fill(PASSWORD);
   await page.getByRole('button', { name: 'Create administrator' }).click();

@@ -108,7 +108,7 @@ test('versions of a variant are told from those for everyone else', async () => 
   await page.getByLabel(/^Older: /).getByText('size: 2').waitFor();
   await page.getByRole('row').filter({ hasText: 'blue 20.' }).getByText('Gray version for Tag blue').waitFor();
   for (const message of ['red 10.', 'red 11.', 'red 12.', 'blue 20.', 'blue 21.', 'size 1.', 'size 2.']) {
-    const side = message.startsWith('size') ? /^Older: / : new RegExp(`^Only for Tag ${message.split(' ')[0]}: `);
+    const side = message.startsWith('size') ? /^Older: / : new RegExp(`^Gray version for Tag ${message.split(' ')[0]}: `);
     await compare(page, message, `size: ${parseInt(message.split(' ')[1])}`, 'Compare from this version', side);
   }
   assert.deepEqual(wrong, []);

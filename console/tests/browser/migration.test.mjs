@@ -36,7 +36,7 @@ test('everything of another registry is previewed, then imported', async context
   await page.getByLabel('Source username').fill('nacos');
   await page.getByLabel('Source password').fill('wrong');
   await begin.click();
-  await page.getByText('Remote registry rejects this login').waitFor();
+  await page.getByText('The remote registry rejected the login').waitFor();
   assert.equal(await page.getByLabel('Source username').getAttribute('aria-invalid'), 'true');
   await shoot(page, 'import-refused');
 
@@ -56,7 +56,7 @@ test('everything of another registry is previewed, then imported', async context
   await page.getByText('All 2 configs have the same content on both sides.').waitFor();
   assert.equal(await at.server.read('shop.yaml'), 'size: 1');
   // The result comes first, and is what the preview has promised.
-  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`same text on both sides\\.\\s+${promised}\\b.*Not imported`, 's'));
+  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`same content on both sides\\.\\s+${promised}\\b.*Not imported`, 's'));
   await isAccessible(page);
   await looksRight(page, 'report');
   await shoot(page, 'import-report');
@@ -78,7 +78,7 @@ test('another registry is followed, and the page names who still uses it', async
   await page.getByLabel('Source password').fill('wrong');
   const begin = () => page.getByRole('button', { name: 'Start sync…' }).click();
   await begin();
-  await page.getByText('Remote registry rejects this login').waitFor();
+  await page.getByText('The remote registry rejected the login').waitFor();
   await page.getByLabel('Source password').fill(PASSWORD);
   await begin();
   await page.getByRole('dialog').getByText(/^Writes to the remote registry: \d/).waitFor();

@@ -240,7 +240,7 @@ test('a time is told with its day and zone, and publishing before it says so', a
   const day = new Date(atMs).toLocaleDateString('en-US', { timeZone: 'Asia/Shanghai', day: 'numeric' });
   await page.getByText(new RegExp(`Scheduled for \\w{3} ${day} \\w{3}( \\d{4})?, \\d\\d:\\d\\d \\(UTC\\+8\\), in 14 days\\.`)).waitFor();
   await page.getByRole('button', { name: 'Publish now instead…' }).click();
-  await page.getByText('It will be current, and not on').waitFor();
+  await page.getByText('It will be published now instead of on').waitFor();
   await confirm(page, 'Publish now instead');
   assert.equal(await at.server.read('later.yaml'), 'a: 1');
   assert.deepEqual(wrong, []);
@@ -319,7 +319,7 @@ test('an own proposal that was published in an emergency is not called withdrawn
   await confirm(page, 'Publish now');
   await page.getByText('Published in an emergency by ravi').waitFor();
   await go(page, 'proposals?show=all');
-  await page.getByRole('row', { name: /at once.*Emergency publish/ }).waitFor();
+  await page.getByRole('row', { name: /at once.*Published without approval/ }).waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -387,7 +387,7 @@ test('in Chinese, a proposal tells a syntax error and a tag in natural words, an
   await page.getByText('此处应为值，而不是文本结尾。').first().waitFor();
   await isAccessible(page);
   await go(page, configPage('chinese.yaml'));
-  await page.locator('.segments').getByText('标签 canary').click();
-  await page.getByText('仅对标签 canary 生效').waitFor();
+  await page.getByRole('radio', { name: '标签 canary' }).check();
+  await page.locator('.aside').getByText('标签 canary 的灰度版本').waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -115,7 +115,7 @@ test('a machine is taken out of all its services and put back', async () => {
   await page.getByRole('button', { name: 'Bring 1 online' }).click();
   await page.getByRole('button', { name: 'Take 2 offline…' }).waitFor();
   assert.equal(await list('cart'), 2);
-  await page.getByText('Instance brought online:').waitFor();
+  await page.getByText('Brought online:').waitFor();
   await page.getByRole('link', { name: 'cart' }).click();
   await page.getByText('2 of 2 instances receive traffic.').waitFor();
   await isAccessible(page);
@@ -133,7 +133,7 @@ test('two people who change an instance at the same time keep both changes', asy
   const place = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'shared', ip: '10.0.0.5', port: 80, ephemeral: false };
   await at.server.ask('PUT', '/v3/admin/ns/instance/partial', { ...place, enabled: false, metadata: JSON.stringify({ version: '1', zone: 'b' }) });
   // The page has seen it.
-  await page.getByText('Offline').waitFor({ state: 'attached' });
+  await page.getByText('Bring online').waitFor({ state: 'attached' });
   await confirm(page, 'Save');
   const { enabled, weight, metadata } = (await instances('shared'))['10.0.0.5'];
   assert.deepEqual({ enabled, weight, metadata }, { enabled: false, weight: 5, metadata: { version: '2', zone: 'b' } });

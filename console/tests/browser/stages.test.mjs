@@ -101,7 +101,7 @@ test('a config that differs and is missing counts under both, and the choice sta
   const { page, wrong } = await visit(at, 'configs/stages?name=both', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
   const row = page.getByRole('row').filter({ hasText: 'both.yaml' });
   for (const state of ['Different', 'Missing']) {
-    await Promise.all([page.waitForResponse(/configs\/stages.*state=(differs|missing)/), page.locator('label', { hasText: state }).click()]);
+    await Promise.all([page.waitForResponse(/configs\/stages.*state=(differs|missing)/), page.getByRole('radio', { name: new RegExp(`^${state}( \\d+)?$`) }).click()]);
     await row.getByText('missing').waitFor();
   }
   await row.getByRole('button', { name: 'both.yaml' }).click();
@@ -142,7 +142,7 @@ test('a config that the user may not read is not called missing', async () => {
   await at.server.ask('POST', '/v3/auth/permission', { role: 'role-tess', resource: 'prod:open:*', action: 'r' });
   const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=closed', { user: 'tess' });
   await page.locator('label', { hasText: 'No access 1' }).click();
-  for (const name of ['Different or missing 0', 'Missing 0', 'Same 0']) await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
+  for (const name of ['Different or missing 0', 'Missing 0', 'Identical 0']) await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
   await page.getByRole('row', { name: /closed\.yaml.*no access/ }).waitFor();
   await page.getByRole('button', { name: 'closed.yaml' }).click();
   await page.getByLabel('Content of closed.yaml').waitFor();

@@ -13,12 +13,12 @@ test('an address that is never contacted is refused when it is saved, and rows o
   const dialog = page.getByRole('dialog');
   const [box, button] = [await dialog.boundingBox(), await dialog.getByRole('button', { name: 'Create' }).boundingBox()];
   assert.ok(button.y + button.height <= box.y + box.height, 'the button is in sight without scrolling');
-  await dialog.getByRole('textbox', { name: 'Name' }).fill('Chat');
+  await dialog.getByRole('textbox', { name: 'Name', exact: true }).fill('Chat');
   // The server itself would be the receiver.
   await dialog.getByRole('textbox', { name: /^Address/ }).fill(`${at.server.address}/hook`);
   await dialog.getByLabel('Namespace filter').selectOption({ label: 'The shop' });
   await dialog.getByRole('button', { name: 'Create' }).click();
-  await dialog.getByText('127.0.0.1 must not be contacted').waitFor();
+  await dialog.getByText('127.0.0.1 is not allowed').waitFor();
   await isAccessible(page);
   await looksRight(page, 'webhook');
   await shoot(page, 'webhook');

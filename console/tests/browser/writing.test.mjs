@@ -238,7 +238,7 @@ releasing('a link to a deleted or never made config says so', async () => {
   await at.server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'gone.txt' });
   const { page, wrong } = await visit(at, configPage('gone.txt'));
   await page.getByText('This config was deleted').waitFor();
-  await page.getByText(/By nacos, \d\d:\d\d/).waitFor();
+  await page.getByText(/Deleted by nacos, \d\d:\d\d/).waitFor();
   await shoot(page, 'deleted');
   await page.getByRole('link', { name: 'Restore…' }).click();
   await page.getByRole('button', { name: /^Restore version from / }).waitFor();
@@ -285,8 +285,11 @@ test('a release takes only the keyboard, and a second tab resolves its conflict 
   await tab.goto(`${at.server.address}/nacos/#/${configPage('keys.yaml')}`);
   await tab.getByLabel('Content of keys.yaml').waitFor();
 
+  // The palette stays open although another page is still loading.
+  await go(page, 'backups');
   await page.keyboard.press('Control+k');
   await page.keyboard.type('keys.yaml');
+  await page.locator('h1', { hasText: 'Backups' }).waitFor();
   await page.keyboard.press('Enter');
   await page.locator('.cm-content:focus').waitFor();
   await page.keyboard.press('Control+End');

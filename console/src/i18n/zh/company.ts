@@ -1,4 +1,4 @@
-/** Logins with accounts of the company. */
+/** SSO and LDAP logins. */
 export const company: Record<string, string> = {
   'External account linked': '关联企业账号',
   'From groups: {{roles}}': '来自用户组：{{roles}}',

@@ -1,4 +1,4 @@
-/** Namespaces, their stages, and covered passwords. */
+/** Namespaces, promotion between them, and masked passwords. */
 export const namespaces: Record<string, string> = {
   'Show passwords': '显示密码',
   'Hide passwords': '隐藏密码',

@@ -58,7 +58,7 @@ const PARENT_MAX = 1_000;
 export class Scan {
   private readonly spans: Span[] = [];
   /** Keys before this place lie within a value that is covered. */
-  private coveredTo = 0;
+  private maskedTo = 0;
   /** Up to here, all that is nested in a key has been read. */
   private nestedTo = 0;
   /** Up to here, `ofObject` has covered values. */
@@ -79,9 +79,9 @@ export class Scan {
       const hint = this.search(HINT, at);
       if (hint === this.text.length) break;
       const [start, end] = [hint - this.match(KEY_BEFORE, hint)![1]!.length, this.skip(KEY_AFTER, hint)];
-      this.coveredTo = 0;
+      this.maskedTo = 0;
       this.word(start, end);
-      at = Math.max(end, hint + 1, this.coveredTo);
+      at = Math.max(end, hint + 1, this.maskedTo);
     }
     this.anchors();
     return this.spans;
@@ -143,7 +143,7 @@ export class Scan {
   private inline(start: number, at: number, key: string, sign: string, separator: string): void {
     const follows = (what: RegExp): boolean => this.match(what, start) !== null;
     if (follows(/(?<=\$\{)/y)) this.scalar(this.skip(/-/y, at), key, END.ofPlaceholder);
-    else if (sign === '=' && follows(/(?<=[?&]|&amp;)/y)) this.cover(at, this.search(END.ofQuery, at), key);
+    else if (sign === '=' && follows(/(?<=[?&]|&amp;)/y)) this.mask(at, this.search(END.ofQuery, at), key);
     else if (sign === '=' && follows(/(?<=; ?)/y)) this.scalar(at, key, this.text[at] === '{' ? END.ofPlaceholder : END.ofProperty);
     else if (separator === '=') this.scalar(at, key, follows(/(?<=["'])/y) ? END.ofSentence : END.ofWord);
     // Without a space, it is a host with its port, or a name such as `token:user:7`.
@@ -157,20 +157,20 @@ export class Scan {
     if (at < this.nestedTo) return at;
     const to = this.brackets(at, key);
     // Such as `{cipher}4f2a`.
-    return this.match(/[^\s,}\]"'\\]/y, to) ? this.cover(at, this.search(end, to), key) : to;
+    return this.match(/[^\s,}\]"'\\]/y, to) ? this.mask(at, this.search(end, to), key) : to;
   }
 
   /** A value in quotes, or up to `end`. `mayWrap`: the quotes may hold several lines. */
   private scalar(at: number, key: string, end: RegExp, mayWrap = false): number {
     const quote = this.match(/"""|'''|\\*"|'/y, at)?.[0];
-    if (!quote) return this.cover(at, this.search(end, at), key);
+    if (!quote) return this.mask(at, this.search(end, at), key);
     const from = at + quote.length;
     const to = this.closing(from, quote, mayWrap || quote.length === 3);
-    if (to === null) return this.cover(from, this.search(END.ofLine, from), key);
+    if (to === null) return this.mask(from, this.search(END.ofLine, from), key);
     const after = to + quote.length;
     // A shell joins what follows the quote to the value.
-    if (this.match(/[^\s,;)}\]/>?"\\]/y, after)) return this.cover(at, this.search(end, after), key);
-    this.cover(from, to, key);
+    if (this.match(/[^\s,;)}\]/>?"\\]/y, after)) return this.mask(at, this.search(end, after), key);
+    this.mask(from, to, key);
     return after;
   }
 
@@ -193,7 +193,7 @@ export class Scan {
   private toLineEnd(at: number, key: string): number {
     let to = this.search(END.ofLine, at);
     while (to < this.text.length && this.match(/(?<=(?<!\\)(?:\\\\)*\\)/y, to)) to = this.search(END.ofLine, this.skip(/\r?\n|\r/y, to));
-    return this.cover(at, to, key);
+    return this.mask(at, to, key);
   }
 
   /** The value of a key of YAML in this column, and what is nested in it. */
@@ -218,7 +218,7 @@ export class Scan {
       }
       line = this.next('\n', end) + 1;
     }
-    [this.nestedTo, this.coveredTo] = [line, 0];
+    [this.nestedTo, this.maskedTo] = [line, 0];
   }
 
   /** Returns where the value ends; `null`: the line has none. */
@@ -239,7 +239,7 @@ export class Scan {
       if (!isJoined && (begin - line <= column || (!isBlock && this.text[begin] === '#'))) break;
       to = this.search(END.ofLine, begin);
     }
-    return this.cover(isBlock ? first : at, to, key);
+    return this.mask(isBlock ? first : at, to, key);
   }
 
   /** The values that passwords refer to. */
@@ -269,11 +269,11 @@ export class Scan {
         const to = quote ? (this.closing(from, quote, true) ?? text.length) : Math.max(at + 1, this.skip(BARE, at));
         at = to + quote.length - 1;
         if (this.match(/\s*[:=]/y, at + 1)) inner = holds ? `${key}.${text.slice(from, to)}` : text.slice(from, to);
-        else this.cover(from, to, inner);
+        else this.mask(from, to, inner);
       }
       at += 1;
     } while (outer.length > 0 && at < text.length);
-    [this.nestedTo, this.coveredTo] = [at, 0];
+    [this.nestedTo, this.maskedTo] = [at, 0];
     return Math.min(at, text.length);
   }
 
@@ -285,7 +285,7 @@ export class Scan {
       const [head, name] = this.match(SECTION_KEY, line) ?? [];
       line = this.next('\n', head === undefined ? line : this.value(line + head.length, `${key}.${name}`, END.ofLine, true)) + 1;
     }
-    [this.nestedTo, this.coveredTo] = [line, 0];
+    [this.nestedTo, this.maskedTo] = [line, 0];
   }
 
   /** The word is the value of `name` or `key`, and the password that of `value` beside it. */
@@ -310,9 +310,9 @@ export class Scan {
       // A long value is read once, however many names stand near it.
       if (from + index < this.fieldsTo) continue;
       this.entry(from + index + 1, from + index + 1 + field!.length, key);
-      this.fieldsTo = this.coveredTo;
+      this.fieldsTo = this.maskedTo;
     }
-    this.coveredTo = 0;
+    this.maskedTo = 0;
   }
 
   /** An element of XML, from the end of its name: its attribute `value`, its text, and the texts of its children. */
@@ -321,14 +321,14 @@ export class Scan {
     const value = /\svalue\s*=\s*(?=["'])/.exec(rest);
     if (value) this.scalar(nameEnd + value.index + value[0].length, key, END.ofWord, true);
     // Other attributes may be passwords too.
-    this.coveredTo = 0;
+    this.maskedTo = 0;
     if (!rest.endsWith('>') || rest.endsWith('/>')) return;
     const from = nameEnd + rest.length;
     const to = this.next('<', from);
     const closed = this.match(/<\/([\w:.-]+)/y, to)?.[1];
-    if (closed?.endsWith(name)) this.cover(from, to, key);
+    if (closed?.endsWith(name)) this.mask(from, to, key);
     else if (from >= this.nestedTo) this.children(from, name, key);
-    this.coveredTo = 0;
+    this.maskedTo = 0;
   }
 
   private children(start: number, name: string, key: string): void {
@@ -339,10 +339,10 @@ export class Scan {
     while (open.length > 0 && at < this.text.length) {
       MARKUP.lastIndex = at;
       const tag = MARKUP.exec(this.text);
-      this.cover(at, tag?.index ?? this.text.length, open.at(-1)!);
+      this.mask(at, tag?.index ?? this.text.length, open.at(-1)!);
       at = tag ? tag.index + tag[0].length : this.text.length;
       if (tag?.[0] === '<!--') at = this.next('-->', at) + 3;
-      else if (tag?.[0] === '<![CDATA[') at = this.cover(at, this.next(']]>', at), open.at(-1)!) + 3;
+      else if (tag?.[0] === '<![CDATA[') at = this.mask(at, this.next(']]>', at), open.at(-1)!) + 3;
       else if (tag?.[1]) [closed] = [tag[2]!, open.pop()];
       else if (tag && !tag[0].endsWith('/>')) open.push(holds ? `${key}.${tag[2]}` : tag[2]!);
     }
@@ -352,7 +352,7 @@ export class Scan {
   }
 
   /** Notes a value without the spaces around it, if it is a password. Returns `end`. */
-  private cover(start: number, end: number, key: string): number {
+  private mask(start: number, end: number, key: string): number {
     const value = this.text.slice(start, end).trim();
     if (!isSecret(key, value)) return end;
     const from = this.skip(/\s*/y, start);
@@ -360,7 +360,7 @@ export class Scan {
     const variable = /^\$\{[\w.-]+:-?(?=[^}]*\}$)/.exec(value)?.[0];
     const head = variable ?? /^(?:Bearer|Basic|Digest) +/i.exec(value)?.[0] ?? '';
     if (isSecret(key, value.slice(head.length))) this.spans.push({ from: from + head.length, to: from + value.length - (variable ? 1 : 0) });
-    this.coveredTo = end;
+    this.maskedTo = end;
     return end;
   }
 

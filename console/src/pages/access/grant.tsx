@@ -23,7 +23,7 @@ export const ADMINISTRATORS = 'ROLE_ADMIN';
 export const assignRole = (role: string, username: string): Promise<unknown> =>
   post(role === ADMINISTRATORS ? 'v3/console/rnacos/access/administrators' : 'v3/auth/role', { role, username });
 
-/** One request for each user: what some have got and others have not is told for each of them. */
+/** Sends one request for each user, and reports each result. */
 export function AssignRole({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();

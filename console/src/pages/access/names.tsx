@@ -1,11 +1,11 @@
-// Fields that offer the names of users and roles while somebody types.
+// Fields that offer the names of users and roles while the user types.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type Page, get } from '../../api';
 import { Field } from '../../ui/parts';
 
-/** Names that the server knows already, offered while somebody types. */
+/** Names that the server knows already, offered while the user types. */
 function useKnown(path: string, field: string): string[] {
   const query = useQuery({ queryKey: [path, 'known'], queryFn: () => get<Page<Record<string, string>>>(path, { pageNo: 1, pageSize: 500 }), staleTime: 30_000 });
   return [...new Set((query.data?.pageItems ?? []).map(one => one[field] ?? ''))].filter(Boolean).sort();

@@ -1,4 +1,4 @@
-// Where users log in, and what groups of the company give them. `users.tsx` has the list.
+// Where users log in, and the roles from their SSO or LDAP groups. `users.tsx` has the list.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -28,7 +28,7 @@ export interface Person {
   lastLoginMs: number | null;
 }
 
-/** An account of the company that cannot log in, because another user has its name. */
+/** An SSO or LDAP account that cannot log in, because another user has its name. */
 interface Stranger {
   user: string;
   source: string;
@@ -37,7 +37,7 @@ interface Stranger {
   atMs: number;
 }
 
-/** What people call the place where somebody logs in. */
+/** The display name of an identity provider. */
 const placeOf = (source: string): string => (source === 'ldap' ? 'LDAP' : source.replace(/^https?:\/\//, ''));
 
 export function Name({ person }: { person: Person }) {
@@ -112,7 +112,7 @@ export function LockButton({ person }: { person: Person }) {
   );
 }
 
-/** Accounts of the company that wait for an administrator. */
+/** SSO and LDAP accounts that wait for an administrator. */
 export function Strangers() {
   const { t } = useTranslation();
   const refresh = useRefresh();

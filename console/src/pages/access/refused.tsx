@@ -23,7 +23,7 @@ interface Seen {
 
 const keyOf = (row: Seen): string => JSON.stringify([row.address, row.client, row.application, row.user, row.request, row.reason]);
 
-/** Each node tells of the same client. */
+/** Several nodes may report the same client. */
 function together(rows: Seen[]): Seen[] {
   const all = new Map<string, Seen>();
   for (const row of rows) {

@@ -12,13 +12,13 @@ import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Resource } from '../../ui/namespace';
 import { FormDialog, Pager, SearchField, useFilters } from '../../ui/parts';
-import { useTell } from '../../ui/told';
+import { useNotify } from '../../ui/notice';
 import { ADMINISTRATORS, AddPermission, AssignRole, useAllowed } from './grant';
 import { useLossText } from './loss';
 import { useIsLastAdministrator } from './people';
 
 const SIZE = 50;
-/** So many users or permissions of a role are shown until somebody asks for all. */
+/** Users or permissions of a role that are shown before the list is expanded. */
 const FEW = 8;
 /** Rows of one request, and the most requests for a list. Beyond that, the page asks for a search. */
 const ASKED = 1_000;
@@ -177,10 +177,10 @@ function RevokeAtOnce({ role, username }: { role: string; username: string }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const attempt = useAttempt();
-  const tell = useTell();
+  const notify = useNotify();
   const revoke = async (): Promise<void> => {
     await remove('v3/auth/role', { role, username });
-    tell({ text: t('Revoked role {{role}} from {{user}}.', { role, user: username }), undo: () => post('v3/auth/role', { role, username }) });
+    notify({ text: t('Revoked role {{role}} from {{user}}.', { role, user: username }), undo: () => post('v3/auth/role', { role, username }) });
     await refresh();
   };
   // The second half of a double click may hit the row that has moved up.

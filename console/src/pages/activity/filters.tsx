@@ -1,4 +1,4 @@
-// Which events Activity shows. All choices stand in the address.
+// The filters of Activity. All of them are in the URL.
 
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -31,7 +31,7 @@ export function useChosen(): Chosen {
   };
 }
 
-/** `children` stand at the end of the last line. */
+/** `children` are at the end of the last line. */
 export function Filters({ children }: { children: ReactNode }) {
   const { t } = useTranslation();
   const [, setFilters] = useFilters();
@@ -131,7 +131,7 @@ function Period() {
         ))}
       </fieldset>
       {isAsked || moments ? (
-        // The fields stay while somebody empties them.
+        // The fields stay while the user empties them.
         <div className="row" onFocus={() => setIsAsked(true)}>
           <Moment name="from" label={t('Since')} autoFocus={isAsked} />
           <Moment name="to" label={t('Until')} />
@@ -145,7 +145,7 @@ function Period() {
   );
 }
 
-/** Whoever enters `18:13` as the end means that whole minute. */
+/** `18:13` as the end includes that whole minute. */
 function Moment({ name, label, autoFocus }: { name: 'from' | 'to'; label: string; autoFocus?: boolean }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();

@@ -5,8 +5,8 @@ import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
 import type { AiName } from '../../lib/ai';
 import { inList } from '../../lib/punctuation';
-import { covered } from '../../lib/secrets';
-import { CoveredText, CoveredValue } from '../../ui/covered';
+import { masked } from '../../lib/secrets';
+import { MaskedText, MaskedValue } from '../../ui/masked';
 import { Loaded } from '../../ui/loaded';
 import { type Row, listOf, pretty, rowOf, textOf, textsOf, without } from './json';
 import { paramsOf, routeOf } from './kinds';
@@ -25,7 +25,7 @@ export function Agent({ name, card }: { name: AiName; card: Row }) {
           [t('Capabilities'), inList(able.map(([one]) => one))],
           [t('Input'), inList(textsOf(card.defaultInputModes))],
           [t('Output'), inList(textsOf(card.defaultOutputModes))],
-          [t('Website'), covered(textOf(card.documentationUrl))],
+          [t('Website'), masked(textOf(card.documentationUrl))],
         ]}
       />
       <Endpoints name={name} version={textOf(card.version)} />
@@ -52,7 +52,7 @@ export function Agent({ name, card }: { name: AiName; card: Row }) {
       </Section>
       <Section title={t('Agent Card')}>
         <div className="entry-part">
-          <CoveredText text={pretty(without(card, 'latestVersion'))} type="json" label={t('Agent Card')} />
+          <MaskedText text={pretty(without(card, 'latestVersion'))} type="json" label={t('Agent Card')} />
         </div>
       </Section>
     </>
@@ -72,7 +72,7 @@ function Endpoints({ name, version }: { name: AiName; version: string }) {
               {listOf(card.supportedInterfaces).map((one, at) => (
                 <tr key={at}>
                   <th scope="row" className="mono">
-                    <CoveredValue name="url" value={textOf(one.url)} />
+                    <MaskedValue name="url" value={textOf(one.url)} />
                   </th>
                   <td className="second">{textOf(one.protocolBinding)}</td>
                 </tr>

@@ -23,7 +23,7 @@ export function Change({ name, send, ...props }: Props) {
   return <Release {...props} canWrite={canWrite} send={route => send({ ...paramsOf(name), ...route, withRelease: true })} />;
 }
 
-/** Parameters that publish a version of a prompt or skill, unless somebody has published another one since `entry` was read. */
+/** Parameters that publish a version of a prompt or skill, unless another user has published one since `entry` was read. */
 export const asVersion = (params: Params, entry: Entry | null, targetVersion: string | undefined): Params => ({
   ...params,
   targetVersion,

@@ -6,7 +6,7 @@ import { download } from '../../api';
 import { inList, punct } from '../../lib/punctuation';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
-import { CoveredText, CoveredValue } from '../../ui/covered';
+import { MaskedText, MaskedValue } from '../../ui/masked';
 import { Loaded } from '../../ui/loaded';
 import { Time, useFilters } from '../../ui/parts';
 import { Agent } from './agent';
@@ -16,7 +16,7 @@ import { Server } from './server';
 import { Skill } from './skill';
 import { variablesOf } from './variables';
 
-/** `children`: further buttons. */
+/** `children`: additional buttons. */
 export function Shown({ entry, children }: { entry: Entry; children?: ReactNode }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
@@ -82,7 +82,7 @@ function Template({ prompt }: { prompt: Prompt }) {
   return (
     <>
       <div className="entry-part">
-        <CoveredText text={prompt.template} label={t('Template')} />
+        <MaskedText text={prompt.template} label={t('Template')} />
       </div>
       {variables.length > 0 && (
         <Section title={t('Variables')}>
@@ -94,7 +94,7 @@ function Template({ prompt }: { prompt: Prompt }) {
                   <th scope="row">
                     <code>{name}</code>
                   </th>
-                  <td>{defaultValue === null ? '–' : <CoveredValue name={name} value={defaultValue} />}</td>
+                  <td>{defaultValue === null ? '–' : <MaskedValue name={name} value={defaultValue} />}</td>
                   <td className="second">{description}</td>
                 </tr>
               ))}

@@ -9,7 +9,7 @@ import { type AiName, aiListPath } from '../../lib/ai';
 import { inList } from '../../lib/punctuation';
 import { FormDialog, STAY } from '../../ui/parts';
 import { Change, WithEntry, useNamed } from './change';
-import { Differences } from './differences';
+import { Diffs } from './diffs';
 import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './kinds';
 import { Labels } from './labels';
 import { labelsOf } from './parts';
@@ -101,7 +101,7 @@ function Restore({ entry, version, content, isWhole, onClose }: { entry: Entry; 
   };
   return (
     <Change name={entry} title={t('Publish version {{version}} of {{name}} in {{place}}?', facts)} action={t('Publish {{version}}', facts)} done={t('Version {{version}} is online.', facts)} back={false} send={send} onClose={onClose}>
-      <Differences changes={changesBetween(new Map(), textsOfContent(t, content))} labels={[t('No version'), t('Version {{version}}', facts)]} />
+      <Diffs changes={changesBetween(new Map(), textsOfContent(t, content))} labels={[t('No version'), t('Version {{version}}', facts)]} />
     </Change>
   );
 }

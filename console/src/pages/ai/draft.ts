@@ -26,12 +26,12 @@ export async function publishedOf(name: AiName): Promise<Published> {
 export const baseOf = ({ template, version }: { template: string; version: string }): Base => ({ text: template, md5: version });
 
 export function useDraftName({ namespaceId, name }: AiName): DraftName {
-  return { user: useSession().user, namespaceId, groupName: PROMPT_DRAFTS, dataId: name, variant: '' };
+  return { user: useSession().user, namespaceId, groupName: PROMPT_DRAFTS, dataId: name, gray: '' };
 }
 
 export function useDraft(name: AiName, published: Published) {
   const ofTemplate = useDraftName(name);
-  const ofVariables = { ...ofTemplate, variant: 'variables' };
+  const ofVariables = { ...ofTemplate, gray: 'variables' };
   const writing = useWriting(ofTemplate, baseOf(published), { type: 'text', why: '', ...aboutOf(published.entry) });
   const [edits, showEdits] = useState(() => new Map(JSON.parse(kept(ofVariables)?.text ?? '[]') as [string, Edit][]));
   const setEdits = (next: Map<string, Edit>): void => {
@@ -49,7 +49,7 @@ export function useDraft(name: AiName, published: Published) {
     writing.rebase(baseOf(published));
     writing.write(plain(published.template));
   });
-  // Whoever has not changed the template sees the one that is published now.
+  // An unchanged template follows the published version.
   useEffect(() => follow(), [published]);
 
   const dropPublished = useEffectEvent(() => {

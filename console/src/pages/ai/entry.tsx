@@ -106,7 +106,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
   );
 }
 
-/** Tells of what is stored and does not reach programs. */
+/** Warns if the stored entry is not served to clients. */
 function Unpublished({ entry }: { entry: Entry }) {
   const { t } = useTranslation();
   const draft = draftOf(entry)?.version;

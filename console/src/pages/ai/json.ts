@@ -12,7 +12,7 @@ export const textsOf = (value: unknown): string[] => (Array.isArray(value) ? val
 
 export const without = (row: Row, ...names: string[]): Row => Object.fromEntries(Object.entries(row).filter(([name]) => !names.includes(name)));
 
-/** With the fields in the order of their names, so that only changes of the content make a difference. */
+/** Sorts the fields by name, so that the diff shows only real changes. */
 export const pretty = (value: unknown): string =>
   JSON.stringify(
     value,

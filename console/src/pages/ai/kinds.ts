@@ -115,7 +115,7 @@ export async function entryOf(name: AiName): Promise<Entry | null> {
 
 export const useEntry = (name: AiName) => useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name), refetchInterval: 10_000 });
 
-/** The version that stands for an entry: the latest, or else the greatest. */
+/** The version that represents an entry: the latest, or else the greatest. */
 export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');
 
 /** Prompts and skills have no history beside their versions, and their latest version is always the greatest online one. */

@@ -33,7 +33,7 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
   const label = added.label.trim();
   const labels = Object.fromEntries([...new Map([...rows, [label, added.version]])].filter(([name, version]) => name && version));
   const lost = Object.keys(labels).find(name => !usable.includes(labels[name]!));
-  const mistake = label === 'latest' ? t('The label “latest” is set automatically.') : lost ? t('Select a published version for {{label}}, or remove the label.', { label: lost }) : '';
+  const issue = label === 'latest' ? t('The label “latest” is set automatically.') : lost ? t('Select a published version for {{label}}, or remove the label.', { label: lost }) : '';
   const options = usable.map(version => <option key={version}>{version}</option>);
   return (
     <Change
@@ -41,7 +41,7 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
       title={t('Labels of {{name}} in {{place}}', facts)}
       action={t('Save labels')}
       done={t('Labels saved.')}
-      isReady={mistake === '' && pretty(labels) !== pretty(entry.labels)}
+      isReady={issue === '' && pretty(labels) !== pretty(entry.labels)}
       asked={pretty(labels)}
       back={close => <Labels name={entry} first={entry.labels} onClose={close} />}
       send={async params => {
@@ -73,9 +73,9 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
           </select>
         </div>
       )}
-      {mistake && (
+      {issue && (
         <p className="bad" role="alert">
-          {mistake}
+          {issue}
         </p>
       )}
     </Change>

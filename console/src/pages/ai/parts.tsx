@@ -32,7 +32,7 @@ export const Section = ({ title, beside, children }: { title: string; beside?: R
   </section>
 );
 
-/** Its content is made only when somebody opens it. */
+/** Its content is made only when the user opens it. */
 export function Folded({ title, children }: { title: string; children: () => ReactNode }) {
   const [isOpen, setIsOpen] = useState(false);
   return (

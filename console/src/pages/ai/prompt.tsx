@@ -1,4 +1,4 @@
-// The content of a prompt: whoever may change it gets the editor, the others read it and can propose a change.
+// The content of a prompt. Users with write access get the editor; others can read it and propose a change.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useEffect, useState } from 'react';
@@ -79,7 +79,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const [review, setReview] = useState<{ before: Published; after: Prompt; about: About } | null>(null);
   /** What was typed in a dialog that a conflict has closed. */
   const [why, setWhy] = useState('');
-  /** The version of somebody else that was put together with the draft. */
+  /** Another user's version that was merged into the draft. */
   const [theirs, setTheirs] = useState<{ user: string; version: string } | null>(null);
   // A line of equals signs alone is a heading in Markdown, and no mark of a merge.
   const isMarked = /^<{7} .*\n[^]*^={7}$[^]*^>{7} /m.test(writing.text) && !writing.original.includes('<<<<<<< ');

@@ -1,4 +1,4 @@
-// The open proposals of an entry, above its page: whoever changes it now makes them outdated.
+// The open proposals of an entry, above its page: a change now would make them outdated.
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';

@@ -7,7 +7,7 @@ import type { AiName } from '../../lib/ai';
 import type { Typed } from '../../ui/release';
 import { Change, ReplacesDraft, asVersion, useNamed } from './change';
 import { Delete } from './delete';
-import { Differences } from './differences';
+import { Diffs } from './diffs';
 import type { Published } from './draft';
 import { type Prompt, newestOf, nextOf, routeOf } from './kinds';
 import { NumberField, isFree } from './number';
@@ -20,7 +20,7 @@ interface Props {
   after: Prompt;
   about: About;
   reason: string;
-  /** Somebody else has published first. */
+  /** Another user has published first. */
   onConflict: (typed: Typed) => Promise<void>;
   onPublished: (version: string) => void;
   onClose: () => void;
@@ -63,7 +63,7 @@ export function Publish({ name, before, after, about: { description, tags }, rea
     >
       {!staysVersion && <ReplacesDraft entry={entry} />}
       <AboutChanges before={old} after={{ description, tags }} />
-      {changes.length > 0 && <Differences changes={changes} labels={[before.version ? t('Version {{version}}', { version: before.version }) : t('No version'), t('Your draft')]} />}
+      {changes.length > 0 && <Diffs changes={changes} labels={[before.version ? t('Version {{version}}', { version: before.version }) : t('No version'), t('Your draft')]} />}
       {!staysVersion && <NumberField entry={entry} value={version} onChange={setTyped} />}
     </Change>
   );

@@ -1,12 +1,12 @@
-// The way back to an earlier version. For an MCP server or agent, that version becomes the latest again. The latest
-// version of a prompt or skill is always the greatest, so its content is published under the next number.
+// Rollback to an earlier version. For an MCP server or agent, that version becomes the latest again. The latest version of a prompt or
+// skill is always the greatest, so its content is published under the next number.
 
 import { useTranslation } from 'react-i18next';
 import { type Params, post, put } from '../../api';
 import type { AiName } from '../../lib/ai';
 import { punct } from '../../lib/punctuation';
 import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './change';
-import { Compared } from './differences';
+import { Compared } from './diffs';
 import { textOf, without } from './json';
 import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from './kinds';
 import { compare } from './numbers';

@@ -26,10 +26,10 @@ function resolved(schema: Row, root: Row): Row {
   return { ...target, ...schema };
 }
 
-const variantsOf = (schema: Row, root: Row): Row[] => [schema, ...listOf(schema.anyOf ?? schema.oneOf ?? schema.allOf).map(one => resolved(one, root))];
+const grayVersionsOf = (schema: Row, root: Row): Row[] => [schema, ...listOf(schema.anyOf ?? schema.oneOf ?? schema.allOf).map(one => resolved(one, root))];
 
 function typeOf(schema: Row, root: Row, depth = 0): string {
-  const types = variantsOf(schema, root).flatMap(one =>
+  const types = grayVersionsOf(schema, root).flatMap(one =>
     textsOf(one.type).map(type => {
       const ofItems = type === 'array' && depth < DEPTH_MAX && typeOf(resolved(rowOf(one.items), root), root, depth + 1);
       return ofItems ? `${ofItems.includes('|') ? `(${ofItems})` : ofItems}[]` : type;
@@ -44,16 +44,16 @@ export function parametersOf(root: Row): Parameter[] {
     for (const [name, value] of Object.entries(rowOf(object.properties))) {
       if (found.length === PARAMETERS_MAX) return;
       const schema = resolved(rowOf(value), root);
-      const variants = variantsOf(schema, root);
+      const grayVersions = grayVersionsOf(schema, root);
       found.push({
         name: `${prefix}${name}`,
         type: typeOf(schema, root),
         isRequired: textsOf(object.required).includes(name),
         description: textOf(schema.description),
-        choices: variants.flatMap(one => (Array.isArray(one.enum) ? one.enum.map(choice => JSON.stringify(choice)) : [])),
+        choices: grayVersions.flatMap(one => (Array.isArray(one.enum) ? one.enum.map(choice => JSON.stringify(choice)) : [])),
         defaultValue: schema.default === undefined ? '' : JSON.stringify(schema.default),
       });
-      for (const one of depth < DEPTH_MAX ? variants : []) {
+      for (const one of depth < DEPTH_MAX ? grayVersions : []) {
         add(one, `${prefix}${name}.`, depth + 1);
         add(resolved(rowOf(one.items), root), `${prefix}${name}[].`, depth + 1);
       }

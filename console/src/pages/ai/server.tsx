@@ -5,10 +5,10 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { servicePath } from '../../lib/paths';
 import { inList, punct } from '../../lib/punctuation';
-import { covered } from '../../lib/secrets';
+import { masked } from '../../lib/secrets';
 import { useRights } from '../../session';
 import { Columns } from '../../ui/columns';
-import { CoveredText, CoveredValue } from '../../ui/covered';
+import { MaskedText, MaskedValue } from '../../ui/masked';
 import { type Row, listOf, pretty, rowOf, textOf, without } from './json';
 import { Facts, Folded, Section } from './parts';
 import { parametersOf } from './schema';
@@ -24,8 +24,8 @@ export function Server({ server }: { server: Row }) {
         facts={[
           [t('Protocol'), [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))].join(' → ')],
           [t('Packages'), inList(packages)],
-          [t('Source code'), covered(textOf(rowOf(server.repository).url))],
-          [t('Website'), covered(textOf(server.websiteUrl))],
+          [t('Source code'), masked(textOf(rowOf(server.repository).url))],
+          [t('Website'), masked(textOf(server.websiteUrl))],
           ['ID', <code key="id">{textOf(server.id)}</code>],
         ]}
       />
@@ -40,7 +40,7 @@ export function Server({ server }: { server: Row }) {
                 <tr key={at}>
                   <th scope="row">
                     {textOf(one.name)}
-                    <span className="under mono">{covered(textOf(one.uri ?? one.uriTemplate))}</span>
+                    <span className="under mono">{masked(textOf(one.uri ?? one.uriTemplate))}</span>
                   </th>
                   <td className="second">{textOf(one.description)}</td>
                 </tr>
@@ -49,7 +49,7 @@ export function Server({ server }: { server: Row }) {
           </table>
         </Section>
       )}
-      <Folded title={t('Full specification as JSON')}>{() => <CoveredText text={pretty(without(server, 'allVersions'))} type="json" label={t('Specification')} />}</Folded>
+      <Folded title={t('Full specification as JSON')}>{() => <MaskedText text={pretty(without(server, 'allVersions'))} type="json" label={t('Specification')} />}</Folded>
     </>
   );
 }
@@ -67,7 +67,7 @@ function Endpoints({ server }: { server: Row }) {
       <Section title={t('Endpoints')}>
         <div className="entry-part stack">
           <p className="second">{t('This server has no endpoint. Clients start it locally.')}</p>
-          {server.localServerConfig !== undefined && <CoveredText text={pretty(server.localServerConfig)} type="json" label={t('Launch command')} />}
+          {server.localServerConfig !== undefined && <MaskedText text={pretty(server.localServerConfig)} type="json" label={t('Launch command')} />}
         </div>
       </Section>
     );
@@ -88,11 +88,11 @@ function Endpoints({ server }: { server: Row }) {
             {all.map(({ endpoint, side }, at) => (
               <tr key={at}>
                 <th scope="row" className="mono">
-                  <CoveredValue name="url" value={addressOf(endpoint)} />
+                  <MaskedValue name="url" value={addressOf(endpoint)} />
                   {listOf(endpoint.headers).map((header, place) => (
                     <span key={place} className="under mono">
                       {/* A header of any name may be a credential. */}
-                      {textOf(header.name)}: <CoveredValue name="password" value={textOf(header.value ?? header.default)} />
+                      {textOf(header.name)}: <MaskedValue name="password" value={textOf(header.value ?? header.default)} />
                     </span>
                   ))}
                 </th>
@@ -106,7 +106,7 @@ function Endpoints({ server }: { server: Row }) {
   );
 }
 
-/** With more tools than this, there is a search, and only so many are shown at first. */
+/** With more tools than this, the list is cut and gets a search field. */
 const TOOLS_SHOWN = 20;
 
 function Tools({ spec }: { spec: Row }) {
@@ -160,7 +160,7 @@ function Tool({ tool, isOff }: { tool: Row; isOff: boolean }) {
                   {one.choices.length > 0 && <span className="under">{t('One of: {{values}}', { values: inList(one.choices) })}</span>}
                   {one.defaultValue && (
                     <span className="under">
-                      {t('Default value')}{punct(': ')}<CoveredValue name={one.name} value={one.defaultValue} />
+                      {t('Default value')}{punct(': ')}<MaskedValue name={one.name} value={one.defaultValue} />
                     </span>
                   )}
                 </td>

@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { bytes } from '../../lib/format';
 import { revealed } from '../../lib/hidden';
-import { CoveredText } from '../../ui/covered';
+import { MaskedText } from '../../ui/masked';
 import { useFilters } from '../../ui/parts';
 import { typeOfFile } from './texts';
 import { type Files, MAIN } from './zip';
@@ -29,7 +29,7 @@ export function Skill({ files }: { files: Files }) {
       </nav>
       <div className="pad stack">
         <h2 className="mono">{revealed(open)}</h2>
-        {text === null ? <p className="second">{t('This is a binary file. Download the skill to open it.')}</p> : <CoveredText key={open} text={text} type={typeOfFile(open)} label={open} />}
+        {text === null ? <p className="second">{t('This is a binary file. Download the skill to open it.')}</p> : <MaskedText key={open} text={text} type={typeOfFile(open)} label={open} />}
       </div>
     </div>
   );

@@ -5,7 +5,7 @@ import { post, put } from '../../api';
 import type { AiName } from '../../lib/ai';
 import { inList } from '../../lib/punctuation';
 import { Change, WithEntry, useNamed } from './change';
-import { Compared } from './differences';
+import { Compared } from './diffs';
 import { type Entry, routeOf } from './kinds';
 import { compare } from './numbers';
 import { labelsOf } from './parts';

@@ -13,7 +13,7 @@ import { Loaded } from '../../ui/loaded';
 import { Field, FormDialog, STAY } from '../../ui/parts';
 import { Change, ReplacesDraft, asVersion, useNamed } from './change';
 import { Delete } from './delete';
-import { Differences } from './differences';
+import { Diffs } from './diffs';
 import { rowOf, textOf } from './json';
 import { type Entry, entryOf, newestOf, nextOf, routeOf, useContent } from './kinds';
 import { NumberField, isFree } from './number';
@@ -89,7 +89,7 @@ interface Chosen {
 function Review({ name, skill, first, onClose }: Chosen & { onClose: () => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
-  // Read again only when somebody else has published first.
+  // Read again only when another user has published first.
   const { data: entry } = useQuery({ queryKey: ['ai', 'to replace', name], queryFn: () => entryOf(name), initialData: first, staleTime: Infinity, gcTime: 0 });
   const latest = entry?.latest ?? '';
   const published = useContent(name, latest);
@@ -119,7 +119,7 @@ function Review({ name, skill, first, onClose }: Chosen & { onClose: () => void 
           changes.length === 0 ? (
             <p>{t('Version {{version}} has the same files. There is nothing to publish.', { version: latest })}</p>
           ) : (
-            <Differences changes={changes} labels={[latest ? t('Version {{version}}', { version: latest }) : t('No version'), skill.zip.name]} />
+            <Diffs changes={changes} labels={[latest ? t('Version {{version}}', { version: latest }) : t('No version'), skill.zip.name]} />
           )
         }
       </Loaded>

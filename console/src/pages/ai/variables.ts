@@ -2,12 +2,12 @@
 
 import type { Prompt, Variable } from './kinds';
 
-/** What was typed for one variable. The rest stays as published, also when somebody else publishes meanwhile. */
+/** What was typed for one variable. The rest stays as published, also when another user publishes meanwhile. */
 export type Edit = Partial<Omit<Variable, 'name'>>;
 
 export const namesIn = (template: string): string[] => [...new Set([...template.matchAll(/\{\{([\p{L}\p{N}_.-]+)\}\}/gu)].map(found => found[1]!))];
 
-/** All variables of a template that was made from `published`. One goes with its last place in the template. */
+/** All variables of a template that was based on `published`. One goes with its last place in the template. */
 export function variablesOf(template: string, published: Prompt, edits: ReadonlyMap<string, Edit> = new Map()): Variable[] {
   const [now, before] = [namesIn(template), namesIn(published.template)];
   const kept = published.variables.filter(({ name }) => now.includes(name) || !before.includes(name));

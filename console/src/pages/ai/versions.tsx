@@ -1,4 +1,4 @@
-// The versions of an entry: the difference between any two, and what can be done with each.
+// The versions of an entry: the diff between any two, and what can be done with each.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -8,7 +8,7 @@ import { punct } from '../../lib/punctuation';
 import { useRights } from '../../session';
 import { Pager, Time, useFilters } from '../../ui/parts';
 import { Delete } from './delete';
-import { Compared } from './differences';
+import { Compared } from './diffs';
 import { type Entry, type Version, isResource, mainVersion } from './kinds';
 import { compare } from './numbers';
 import { Marks } from './parts';
@@ -31,7 +31,7 @@ export function Versions({ entry }: { entry: Entry }) {
   const find = (version: string): Version | undefined => versions.find(one => one.version === version);
   const chosen = find(filter('to')) ?? find(mainVersion(entry))!;
   const others = versions.filter(one => one !== chosen);
-  /** Without a choice it is the version before, so that the difference is what the chosen one has changed. */
+  /** Without a choice it is the version before, so that the diff is what the chosen one has changed. */
   const other = others.find(one => one.version === filter('from')) ?? versions[versions.indexOf(chosen) + 1] ?? others.at(-1);
   const [older, newer] = other && versions.indexOf(other) < versions.indexOf(chosen) ? [chosen, other] : [other, chosen];
   const first = (Math.max(1, Number(filter('page')) || 1) - 1) * SIZE;

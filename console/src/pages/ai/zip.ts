@@ -27,7 +27,7 @@ const ENTRY = 0x02014b50;
 /** Methods of compression. */
 const STORED = 0;
 const DEFLATED = 8;
-/** A size that stands in the extra field of Zip64. */
+/** A size that is in the extra field of Zip64. */
 const IN_ZIP64 = 0xffffffff;
 
 const tooLarge = (): Error => new Error(i18next.t('A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.'));

@@ -5,14 +5,14 @@ import { get } from '../../api';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { LimitDialog } from './limits';
-import { SilentNodes } from './silent';
+import { UnreachableNodes } from './silent';
 
 interface Busy {
   silent: number[];
   clients: { address: string; client: string; application: string; requests: number; perSecond: number; mostly: string; costPerSecond: number; delayed: number; delayedBy: string }[];
 }
 
-/** Java sends `unknown` when nobody has named the application. */
+/** Java sends `unknown` if the application has no name. */
 const isNamed = ({ application }: Busy['clients'][number]): boolean => application !== '' && application !== 'unknown';
 
 /** Which clients caused the most work during the last minutes, over HTTP and gRPC, on all nodes. */
@@ -30,7 +30,7 @@ export function Busiest() {
     <Loaded query={query} empty={found => found.clients.length === 0 && found.silent.length === 0 && <Empty title={t('No recent requests')} />}>
       {found => (
         <>
-          <SilentNodes ids={found.silent} />
+          <UnreachableNodes ids={found.silent} />
           <table>
             <Columns
               names={[t('Address'), t('Application'), [t('Top request'), 'no-phone'], [t('Requests'), 'n no-phone'], [t('Per second'), 'n'], [t('Cost per second'), 'n no-phone'], [t('Action'), 'hidden']]}

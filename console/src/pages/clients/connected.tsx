@@ -10,7 +10,7 @@ import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Pager, SearchField, Time, useFilters } from '../../ui/parts';
-import { SilentNodes } from './silent';
+import { UnreachableNodes } from './silent';
 
 export interface Found {
   silent: number[];
@@ -50,7 +50,7 @@ export function Connected() {
       >
         {found => (
           <>
-            <SilentNodes ids={found.silent} />
+            <UnreachableNodes ids={found.silent} />
             <Processes shown={found.processes} total={found.totalCount} />
           </>
         )}

@@ -6,7 +6,7 @@ import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Field, FormDialog, Time } from '../../ui/parts';
-import { useTell } from '../../ui/told';
+import { useNotify } from '../../ui/notice';
 
 const LIMITS = 'v3/console/rnacos/limits';
 
@@ -90,10 +90,10 @@ export function Limits() {
 export function LimitDialog({ address, onClose }: { address: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const tell = useTell();
+  const notify = useNotify();
   const add = async (form: FormData): Promise<void> => {
     const { number } = await post<{ number: number }>(LIMITS, Object.fromEntries(form) as Record<string, string>);
-    tell({ text: t('Added limit {{number}}.', { number }) });
+    notify({ text: t('Added limit {{number}}.', { number }) });
     await refresh();
   };
   return (

@@ -1,8 +1,8 @@
 import { useTranslation } from 'react-i18next';
 import { inList } from '../../lib/punctuation';
 
-/** Says which nodes did not answer, so that nobody takes the list for complete. */
-export function SilentNodes({ ids }: { ids: number[] }) {
+/** Names the nodes that did not respond, so that the list is not mistaken for complete. */
+export function UnreachableNodes({ ids }: { ids: number[] }) {
   const { t } = useTranslation();
   if (ids.length === 0) return null;
   return (

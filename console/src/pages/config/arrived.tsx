@@ -1,13 +1,13 @@
-// After publishing on the page of a config: which clients have the text, and the way back.
+// After a publish on the config page: how many clients are updated, and Undo.
 
 import { useTranslation } from 'react-i18next';
 import { inOwnWords } from '../../i18n/server';
 import { sentence } from '../../lib/format';
-import { type Change, type Released, variantOf } from '../../lib/release';
+import { type Change, type Released, grayKeyOf } from '../../lib/release';
 import { intoSight } from '../../lib/sight';
 import { useNamespaceName } from '../../ui/namespace';
 import { Arrival, UndoButton } from '../../ui/release/after';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 
 export interface Sent extends Released {
   change: Change;
@@ -15,13 +15,13 @@ export interface Sent extends Released {
 
 export function Arrived({ sent: { change, release, warnings = [] }, onUndone }: { sent: Sent; onUndone: () => unknown }) {
   const { t } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope();
   const place = useNamespaceName()(change.namespaceId);
-  const variant = variantOf(change);
+  const gray = grayKeyOf(change);
   return (
     <div className={`note ${warnings.length > 0 ? 'warn' : 'good'}`} role="status" ref={intoSight}>
       <p>
-        <strong>{variant ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(variant) }) : t('Published to {{place}}.', { place })}</strong> <Arrival targets={[change]} />{' '}
+        <strong>{gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}</strong> <Arrival targets={[change]} />{' '}
         {warnings.map(one => sentence(inOwnWords(one))).join(' ')}
       </p>
       {change.before && <UndoButton made={{ release, changes: [change] }} onUndone={onUndone} />}

@@ -1,25 +1,25 @@
 import { useEffect, useState } from 'react';
-import { type Mistake, check } from '../../lib/checker';
+import { type SyntaxIssue, check } from '../../lib/checker';
 
-/** A text is checked after such a pause in typing, ms. */
+/** The content is checked after this pause in typing, ms. */
 const PAUSE_MS = 100;
 
 export interface Checked {
-  /** Of the last text that was checked. */
-  mistake: Mistake | null;
-  /** Whether that was this text. */
+  /** Of the last content that was checked. */
+  issue: SyntaxIssue | null;
+  /** Whether that was this content. */
   isDone: boolean;
 }
 
 export function useChecked(type: string, text: string): Checked {
-  const [last, setLast] = useState<{ type: string; text: string; mistake: Mistake | null } | null>(null);
+  const [last, setLast] = useState<{ type: string; text: string; issue: SyntaxIssue | null } | null>(null);
   useEffect(() => {
     let isWanted = true;
     const later = setTimeout(() => {
-      const done = (mistake: Mistake | null): void => {
-        if (isWanted) setLast({ type, text, mistake });
+      const done = (issue: SyntaxIssue | null): void => {
+        if (isWanted) setLast({ type, text, issue });
       };
-      // Whatever keeps a text from being checked is no mistake in it. It is told when somebody publishes.
+      // A failed check is not a syntax error. It is reported at publish time.
       check(type, text).then(done, () => {});
     }, PAUSE_MS);
     return () => {
@@ -27,5 +27,5 @@ export function useChecked(type: string, text: string): Checked {
       clearTimeout(later);
     };
   }, [type, text]);
-  return { mistake: last?.type === type ? last.mistake : null, isDone: last?.type === type && last.text === text };
+  return { issue: last?.type === type ? last.issue : null, isDone: last?.type === type && last.text === text };
 }

@@ -1,10 +1,10 @@
-// The text of a config: reading and writing it, the review of its changes, and publishing.
+// The content of a config: reading and writing it, the review of its changes, and publishing.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
-import type { ConfigName, Variant } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
 import { type DraftName, kept } from '../../lib/drafts';
 import { plain } from '../../lib/ends';
@@ -12,7 +12,7 @@ import { choose, hasMarks } from '../../lib/merge';
 import { useIsRefused } from '../../lib/namespaces';
 import { FOUND, configPath } from '../../lib/paths';
 import { part } from '../../lib/part';
-import { audienceOf, readersOf } from '../../lib/published';
+import { audienceOf, listenersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { intoSight } from '../../lib/sight';
 import { useSession } from '../../session';
@@ -20,9 +20,9 @@ import { useAttempt } from '../../ui/attempt';
 import { useNamespaceName } from '../../ui/namespace';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { MistakeText } from '../../ui/release/preview';
-import { useFirstStep } from '../../ui/release/trial';
-import { useVariantName } from '../../ui/variant';
+import { SyntaxIssueText } from '../../ui/release/preview';
+import { useFirstStep } from '../../ui/release/firststep';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { Absent } from './absent';
 import { Arrived } from './arrived';
@@ -30,26 +30,26 @@ import { type Checked, useChecked } from './check';
 import { type Writing, useWriting } from './draft';
 import { usePublishing } from './publishing';
 import { useClientCount } from './rollout';
-import { AddVariant, VariantActions } from './variants';
+import { NewGrayRelease, GrayActions } from './gray';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
-const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Diff = part(() => import('../../ui/editor'), 'Diff');
 
-const FORMAL = '';
+const STABLE = '';
 
 export function Content({ name, published }: { name: ConfigName; published: Published }) {
   const { t } = useTranslation();
   const { user } = useSession();
   const [params] = useSearchParams();
-  const [variant, setVariant] = useState(FORMAL);
+  const [gray, setGray] = useState(STABLE);
   const [adding, setAdding] = useState(false);
-  /** Whoever may only read a config can propose a change. */
-  const [proposes, setProposes] = useState(() => kept({ ...name, user, variant: FORMAL }) !== null);
-  const [isNew, setIsNew] = useState(() => params.has('type') || kept({ ...name, user, variant: FORMAL }) !== null);
-  const { config, variants, canWrite } = published;
-  const shown = variants.find(one => one.grayName === variant);
-  if (!config && variants.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
-  const choice = variants.length > 0 && <VersionChoice name={name} variants={variants} chosen={shown?.grayName ?? FORMAL} onChoose={setVariant} />;
+  /** A user with read-only access can propose a change. */
+  const [proposes, setProposes] = useState(() => kept({ ...name, user, gray: STABLE }) !== null);
+  const [isNew, setIsNew] = useState(() => params.has('type') || kept({ ...name, user, gray: STABLE }) !== null);
+  const { config, grayVersions, canWrite } = published;
+  const shown = grayVersions.find(one => one.grayName === gray);
+  if (!config && grayVersions.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
+  const choice = grayVersions.length > 0 && <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />;
   const addition = config && canWrite && (
     <button type="button" className="button plain" onClick={() => setAdding(true)}>
       {t('New gray release (beta)…')}
@@ -64,32 +64,32 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
         </div>
       )}
       {canWrite || proposes ? (
-        <Draft key={shown?.grayName ?? FORMAL} name={name} published={published} variant={shown} addition={!choice && addition} />
+        <Draft key={shown?.grayName ?? STABLE} name={name} published={published} gray={shown} addition={!choice && addition} />
       ) : (
         <ReadOnly name={name} version={shown ?? config} onPropose={() => setProposes(true)} />
       )}
-      {adding && <AddVariant name={name} published={published} onClose={() => setAdding(false)} onDone={setVariant} />}
+      {adding && <NewGrayRelease name={name} published={published} onClose={() => setAdding(false)} onDone={setGray} />}
     </>
   );
 }
 
 /** The stable version and the gray versions, each with its number of clients. */
-function VersionChoice({ name, variants, chosen, onChoose }: { name: ConfigName; variants: Variant[]; chosen: string; onChoose: (grayName: string) => void }) {
+function VersionChoice({ name, grayVersions, chosen, onChoose }: { name: ConfigName; grayVersions: GrayVersion[]; chosen: string; onChoose: (grayName: string) => void }) {
   const { t } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope();
   const clients = useClientCount();
-  const { data: found } = useQuery({ queryKey: ['readers', name], queryFn: () => readersOf(name), refetchInterval: 10_000 });
+  const { data: found } = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name), refetchInterval: 10_000 });
   return (
     <span className="row">
       <fieldset className="segments gray-choice">
         <legend className="hidden">{t('Version to edit')}</legend>
-        {[undefined, ...variants].map(one => {
-          const grayName = one?.grayName ?? FORMAL;
+        {[undefined, ...grayVersions].map(one => {
+          const grayName = one?.grayName ?? STABLE;
           return (
             <label key={grayName}>
               <input type="radio" name="variant" checked={chosen === grayName} onChange={() => onChoose(grayName)} />
               {one ? t('Gray version for {{who}}', { who: who(one) }) : t('Stable version')}
-              {found && <span className="count">({clients(audienceOf(found, grayName, variants.length))})</span>}
+              {found && <span className="count">({clients(audienceOf(found, grayName, grayVersions.length))})</span>}
             </label>
           );
         })}
@@ -101,7 +101,7 @@ function VersionChoice({ name, variants, chosen, onChoose }: { name: ConfigName;
   );
 }
 
-function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Published['config'] | Variant; onPropose: () => void }) {
+function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Published['config'] | GrayVersion; onPropose: () => void }) {
   const { t } = useTranslation();
   return (
     <>
@@ -121,18 +121,18 @@ function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Pub
 interface DraftProps {
   name: ConfigName;
   published: Published;
-  variant?: Variant;
+  gray?: GrayVersion;
   addition: React.ReactNode;
 }
 
-function Draft({ name, published, variant, addition }: DraftProps) {
+function Draft({ name, published, gray, addition }: DraftProps) {
   const { t } = useTranslation();
   const [params] = useSearchParams();
   const { user } = useSession();
   const { state: opened } = useLocation() as { state: unknown };
   const { config } = published;
-  const source = variant ?? config;
-  const draftName: DraftName = { ...name, user, variant: variant?.grayName ?? FORMAL };
+  const source = gray ?? config;
+  const draftName: DraftName = { ...name, user, gray: gray?.grayName ?? STABLE };
   const writing = useWriting(
     draftName,
     { text: source?.content ?? '', md5: source?.md5 ?? '' },
@@ -143,7 +143,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
   const place = useNamespaceName()(name.namespaceId);
   /** Others decide whether it is published. */
   const needsOthers = !published.canWrite || published.rights.approvals > 0;
-  const publishing = usePublishing({ name, source, variant, writing, onReview: setReview });
+  const publishing = usePublishing({ name, source, gray, writing, onReview: setReview });
   const { theirs, newer, isMarked, dialog } = publishing;
   const checked = useChecked(publishing.syntax, text);
   const formatting = useFormat(fields.type, writing);
@@ -153,7 +153,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
   const canReview = text !== original || theirs !== null;
   const shows = review && canReview;
   const isNew = writing.base.md5 === '';
-  /** The button and Ctrl+Enter: nobody publishes a change that was not looked at. */
+  /** The button and Ctrl+Enter: a change is always reviewed before it is published. */
   const goOn = (): void => {
     if (!shows && !isNew && writing.now() !== original) setReview(true);
     else if (needsOthers) void publishing.ask();
@@ -231,7 +231,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
                 ))}
               </select>
               {canFormat(fields.type) && (
-                <button type="button" className="button" disabled={text.trim() === '' || checked.mistake !== null || formatting.isDone} onClick={() => void attempt(formatting.run)}>
+                <button type="button" className="button" disabled={text.trim() === '' || checked.issue !== null || formatting.isDone} onClick={() => void attempt(formatting.run)}>
                   {t('Format')}
                 </button>
               )}
@@ -273,7 +273,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
           </div>
           <Suspense fallback={<div className="editor" />}>
             {shows ? (
-              <Difference
+              <Diff
                 before={theirs ? plain(theirs.text) : newer ? plain(newer.content) : original}
                 after={text}
                 edition={edition}
@@ -282,14 +282,14 @@ function Draft({ name, published, variant, addition }: DraftProps) {
                 onChange={writing.typed}
               />
             ) : (
-              <Editor text={text} edition={edition} round={writing.round} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} mistake={checked.mistake} autoFocus={opened === FOUND || !source} onChange={writing.typed} />
+              <Editor text={text} edition={edition} round={writing.round} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} issue={checked.issue} autoFocus={opened === FOUND || !source} onChange={writing.typed} />
             )}
           </Suspense>
         </div>
         <Side
           name={name}
           published={published}
-          variant={variant}
+          gray={gray}
           writing={writing}
           publishing={publishing}
           checked={checked}
@@ -304,7 +304,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
   );
 }
 
-/** Formats the text in a worker; nothing is published meanwhile. */
+/** Formats the content in a worker; nothing is published meanwhile. */
 function useFormat(type: string, writing: Writing) {
   const [isBusy, setIsBusy] = useState(false);
   const [last, setLast] = useState<string | null>(null);
@@ -329,32 +329,32 @@ function useFormat(type: string, writing: Writing) {
 interface SideProps {
   name: ConfigName;
   published: Published;
-  variant?: Variant;
+  gray?: GrayVersion;
   writing: Writing;
   publishing: ReturnType<typeof usePublishing>;
   checked: Checked;
   isFormatting: boolean;
-  /** Whether the next step publishes; else it shows the difference. */
+  /** Whether the next step publishes; else it shows the diff. */
   isReviewed: boolean;
   /** Others decide whether it is published. */
   needsOthers: boolean;
   onGoOn: () => void;
 }
 
-/** Beside the text: why it changes, whether it can be read, and the button. */
-function Side({ name, published, variant, writing, publishing, checked, isFormatting, isReviewed, needsOthers, onGoOn }: SideProps) {
+/** The panel beside the editor: change description, syntax check and actions. */
+function Side({ name, published, gray, writing, publishing, checked, isFormatting, isReviewed, needsOthers, onGoOn }: SideProps) {
   const { t } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
-  const who = useVariantName();
+  const who = useGrayScope();
   const { fields, setField, text } = writing;
   const { busy, error, theirs } = publishing;
   const isNew = writing.base.md5 === '';
   const isEmpty = text.trim() === '';
   // Marks of a merge are none.
-  const mistake = publishing.isMarked ? null : checked.mistake;
+  const issue = publishing.isMarked ? null : checked.issue;
   const isChecked = !isEmpty && !publishing.isMarked;
-  // The server lets a text pass that the config has already.
-  const isRefused = useIsRefused(name, mistake !== null && text !== writing.original);
+  // The server accepts unchanged content without a check.
+  const isRefused = useIsRefused(name, issue !== null && text !== writing.original);
   const reasons: [boolean, string][] = [
     [isEmpty, t('A config cannot be empty.')],
     [theirs !== null && hasMarks(text), t('Resolve all conflicts first.')],
@@ -363,7 +363,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
   ];
   const reason = reasons.find(([holds]) => holds)?.[1] ?? '';
   const isBarred = busy || isFormatting || reason !== '';
-  const isRisky = mistake !== null && isReviewed && !isRefused;
+  const isRisky = issue !== null && isReviewed && !isRefused;
   return (
     <form
       className="aside"
@@ -375,12 +375,12 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
       <section className="stack">
         <h2>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
         {published.rights.approvals > 0 && <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>}
-        {variant && <p className="second">{t('Gray version for {{who}}', { who: who(variant) })}</p>}
-        {!variant && published.variants.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: published.variants.map(who).join(punct('; ')) })}</p>}
+        {gray && <p className="second">{t('Gray version for {{who}}', { who: who(gray) })}</p>}
+        {!gray && published.grayVersions.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: published.grayVersions.map(who).join(punct('; ')) })}</p>}
         <Field name={t('Change description')} help={t('Shown in the history.')}>
           <textarea rows={2} maxLength={512} value={fields.why} onChange={event => setField('why', event.target.value)} />
         </Field>
-        {!variant && (
+        {!gray && (
           <>
             <Field name={t('Description')}>
               <input value={fields.description} maxLength={256} onChange={event => setField('description', event.target.value)} />
@@ -395,9 +395,9 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
       {canCheck(publishing.syntax) && (
         <section className="stack syntax">
           <h3>{t('Syntax')}</h3>
-          {mistake ? (
+          {issue ? (
             <p className="bad" role="alert" style={{ overflowWrap: 'anywhere' }}>
-              <MistakeText mistake={mistake} />
+              <SyntaxIssueText issue={issue} />
             </p>
           ) : (
             <p className="second">{!isChecked ? '–' : checked.isDone ? t('No syntax errors.') : t('Checking…')}</p>
@@ -406,7 +406,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
       )}
       <section className="stack">
         <button type="submit" className={`button wide wraps ${isRisky ? 'final' : 'main'}`} aria-keyshortcuts="Control+Enter" disabled={isBarred}>
-          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : variant ? t('Publish gray version') : t('Publish to {{place}}', { place })}
+          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : gray ? t('Publish gray version') : t('Publish to {{place}}', { place })}
           <kbd className="no-phone" aria-hidden="true">Ctrl+Enter</kbd>
         </button>
         {/* The line stays when it is empty, so that the buttons below do not move. */}
@@ -426,10 +426,10 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
             {t('Not published:')} {error} {t('Your draft is kept.')}
           </p>
         )}
-        {!variant && published.config && published.variants.length === 0 && writing.isChanged && (
-          <Trial name={name} isDisabled={isBarred || mistake !== null || text === writing.original} onBegin={() => void publishing.ask({ isTrial: true })} />
+        {!gray && published.config && published.grayVersions.length === 0 && writing.isChanged && (
+          <StartGrayRelease name={name} isDisabled={isBarred || issue !== null || text === writing.original} onBegin={() => void publishing.ask({ startsGray: true })} />
         )}
-        {variant && published.canWrite && <VariantActions name={name} published={published} variant={variant} isChanged={writing.isChanged} />}
+        {gray && published.canWrite && <GrayActions name={name} published={published} gray={gray} isChanged={writing.isChanged} />}
         <p className="help no-phone">
           <kbd>Esc</kbd> <kbd>Tab</kbd> {t('leaves the editor')}
         </p>
@@ -439,7 +439,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
 }
 
 /** Begins a gray release with the draft: the clients at one address get it first. */
-function Trial({ name, isDisabled, onBegin }: { name: ConfigName; isDisabled: boolean; onBegin: () => void }) {
+function StartGrayRelease({ name, isDisabled, onBegin }: { name: ConfigName; isDisabled: boolean; onBegin: () => void }) {
   const { t } = useTranslation();
   const step = useFirstStep(name);
   if (!step) return null;

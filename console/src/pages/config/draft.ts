@@ -1,4 +1,4 @@
-// What somebody writes: the text as it is in the editor, and the fields beside it. All of it is kept as a draft.
+// The state of the editor and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
 import { type Draft, type DraftName, type Fields, KEEP_NOW, keep, kept } from '../../lib/drafts';
@@ -6,21 +6,21 @@ import { plain } from '../../lib/ends';
 import type { Read } from '../../ui/editor';
 
 /**
- * What is typed is read from the editor after such a pause, ms; the text is then checked and kept as a draft. Reading a
- * large text and showing the page anew for each key would delay the next one.
+ * The editor is read after this pause in typing, ms; the content is then checked and kept as a draft. Reading large content and
+ * rendering for each key would delay the next one.
  */
 const PAUSE_MS = 1_000;
 
 /** The same for the first key, so that the page soon offers to publish, ms. */
 const FIRST_MS = 100;
 
-/** Who types without a pause has the text read so often, ms. */
+/** During continuous typing, the editor is read at this interval, ms. */
 const READ_MS = 5_000;
 
-/** A draft is written so long after a change of text or fields, ms, and when the page is left. */
+/** A draft is saved this long after a change, ms, and when the page is left. */
 const KEEP_MS = 500;
 
-/** A published text, with its own line ends. */
+/** Published content, with its own line ends. */
 export interface Base {
   text: string;
   /** Empty: there was none. */
@@ -28,25 +28,25 @@ export interface Base {
 }
 
 export interface Writing {
-  /** The published text that this one began from. */
+  /** The published content that this one began from. */
   base: Base;
-  /** That text as the editor has it. */
+  /** That content as the editor has it. */
   original: string;
   text: string;
   fields: Fields;
-  /** Whether text or fields differ from what is published. */
+  /** Whether content or fields differ from what is published. */
   isChanged: boolean;
-  /** Grows when the page changes the text; the editor then takes it. */
+  /** Grows when the page changes the content; the editor then takes it. */
   edition: number;
   /** Grows when the draft is published or discarded. */
   round: number;
   /** For the editor: something was typed. */
   typed: (read: Read) => void;
-  /** The text with the last key, also when it was typed just now. */
+  /** The content with the last key, also when it was typed just now. */
   now: () => string;
   write: (text: string) => void;
   setField: (name: keyof Fields, value: string) => void;
-  /** Another text is published now; what is typed stays. */
+  /** Other content is published now; what is typed stays. */
   rebase: (base: Base) => void;
   /** What was typed is published. */
   published: (base: Base) => void;
@@ -60,7 +60,7 @@ const differ = (given: Partial<Fields>, published: Fields): boolean => (Object.k
 export function useWriting(name: DraftName, source: Base, published: Fields): Writing {
   const [begun] = useState(() => {
     const draft = kept(name);
-    // Another tab may have published this very text.
+    // Another tab may have published this very content.
     const isOld = draft !== null && draft.text === plain(source.text) && !differ(draft, published);
     return isOld ? null : draft;
   });
@@ -155,7 +155,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     now,
     write,
     setField: (name, value) => {
-      // The button must not offer to publish the field alone while a typed text still has to be reviewed.
+      // The button must not offer to publish the field alone while typed content still has to be reviewed.
       now();
       setGiven(before => ({ ...before, [name]: value }));
     },

@@ -1,43 +1,43 @@
-// The two ends of a variant: everybody gets its text, or its clients get the text for everyone else.
+// The two ways to end a gray release: release it to all clients, or stop it.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { Config, ConfigName, Variant } from '../../api';
+import type { Config, ConfigName, GrayVersion } from '../../api';
 import { plain, withEndsOf } from '../../lib/ends';
 import { choose, merge } from '../../lib/merge';
-import { audienceOf, newest, readersOf } from '../../lib/published';
+import { audienceOf, newest, listenersOf } from '../../lib/published';
 import { changeOf } from '../../lib/release';
 import { Failed } from '../../ui/loaded';
 import { Dialog } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { joined, storyOf } from './story';
 
 interface Props {
   name: ConfigName;
   published: Published;
-  variant: Variant;
+  gray: GrayVersion;
   onClose: () => void;
 }
 
-/** What becomes of changes that were published since the variant began. At lines that both have changed, `mine` are the variant's. */
+/** How to treat stable versions that were published since the gray release began. In a conflict, `mine` is the gray version. */
 type Kept = 'mine' | 'theirs' | 'none';
 
-/** Somebody may have published since the page was loaded. */
-async function presentOf(name: ConfigName, shown: Variant) {
+/** Another user may have published since the page was loaded. */
+async function presentOf(name: ConfigName, shown: GrayVersion) {
   const [config, found] = await Promise.all([newest(name), newest(name, shown.grayName)]);
-  const variant = (found as Variant | null) ?? shown;
-  return { config: config as Config | null, variant, ...(await storyOf(name, variant)) };
+  const gray = (found as GrayVersion | null) ?? shown;
+  return { config: config as Config | null, gray, ...(await storyOf(name, gray)) };
 }
 
-export function GiveToAll({ name, published: { rights }, variant: shown, onClose }: Props) {
+export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose }: Props) {
   const { t } = useTranslation();
-  const who = useVariantName()(shown);
+  const who = useGrayScope()(shown);
   const [kept, setKept] = useState<Kept>('theirs');
   const query = useQuery({ queryKey: ['story', name, shown.grayName], queryFn: () => presentOf(name, shown), gcTime: 0 });
-  const listeners = useQuery({ queryKey: ['readers', name], queryFn: () => readersOf(name) }).data;
+  const listeners = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name) }).data;
   const affected = listeners ? audienceOf(listeners, '', 1).count : 0;
   const title = t('Release the gray version for {{who}} to all clients?', { who });
   if (!query.data) {
@@ -49,12 +49,12 @@ export function GiveToAll({ name, published: { rights }, variant: shown, onClose
       )
     );
   }
-  const { config, variant, reason, base } = query.data;
-  const { type, encryptedDataKey } = variant;
+  const { config, gray, reason, base } = query.data;
+  const { type, encryptedDataKey } = gray;
   const isOlder = config !== null && base !== null && plain(base) !== plain(config.content);
-  // Encrypted texts have no lines to put together.
-  const merged = isOlder && !encryptedDataKey && !name.dataId.startsWith('cipher-') ? merge(plain(variant.content), plain(base), plain(config.content), { mine: 'variant', theirs: 'published' }) : null;
-  const content = merged && kept !== 'none' ? withEndsOf(variant.content, merged.conflicts > 0 ? choose(merged.text, kept) : merged.text) : variant.content;
+  // Encrypted content cannot be merged.
+  const merged = isOlder && !encryptedDataKey && !name.dataId.startsWith('cipher-') ? merge(plain(gray.content), plain(base), plain(config.content), { mine: 'variant', theirs: 'published' }) : null;
+  const content = merged && kept !== 'none' ? withEndsOf(gray.content, merged.conflicts > 0 ? choose(merged.text, kept) : merged.text) : gray.content;
   const together: [Kept, string][] = merged?.conflicts
     ? [
         ['theirs', t('Merge, and resolve conflicts with the stable version')],
@@ -65,7 +65,7 @@ export function GiveToAll({ name, published: { rights }, variant: shown, onClose
     <Release
       title={title}
       action={t('Release to all clients')}
-      changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey }), changeOf(name, variant, null)]}
+      changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey }), changeOf(name, gray, null)]}
       asked={kept}
       allowed={rights}
       reason={joined([reason, t('Gray release on {{who}}', { who })])}
@@ -90,15 +90,15 @@ export function GiveToAll({ name, published: { rights }, variant: shown, onClose
 }
 
 /** `atOnce`: without a dialog, because the page already shows the diff. */
-export function End({ name, published: { config, rights }, variant, atOnce, onClose }: Props & { atOnce?: boolean }) {
+export function StopGrayRelease({ name, published: { config, rights }, gray, atOnce, onClose }: Props & { atOnce?: boolean }) {
   const { t } = useTranslation();
-  const who = useVariantName()(variant);
+  const who = useGrayScope()(gray);
   return (
     <Release
       title={t('Stop this gray release?')}
       action={t('Stop gray release')}
       danger
-      changes={[changeOf(name, variant, null)]}
+      changes={[changeOf(name, gray, null)]}
       allowed={rights}
       atOnce={atOnce}
       done={t('Stopped the gray release for {{who}}.', { who })}

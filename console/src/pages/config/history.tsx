@@ -1,4 +1,4 @@
-// The versions of a config: the difference between two of them, and going back to one.
+// The versions of a config: the diff between two of them, and going back to one.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
@@ -10,18 +10,18 @@ import { exact } from '../../lib/format';
 import { replaced, sameBefore } from '../../lib/rolled';
 import { PAGE_SIZE, version } from '../../lib/versions';
 import { part } from '../../lib/part';
-import type { WhichVariant } from '../../lib/published';
+import type { GrayKey } from '../../lib/published';
 import { reasonInWords } from '../../lib/reasons';
 import { changeOf } from '../../lib/release';
 import { Empty, Loaded } from '../../ui/loaded';
 import { useNamespaceName } from '../../ui/namespace';
 import { useFilters } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { NOW, Versions } from './versions';
 
-const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Diff = part(() => import('../../ui/editor'), 'Diff');
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
 /** Above all numbers of rows; later rows have higher ones. */
@@ -41,7 +41,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
     queryKey: ['history', name, pageNo],
     queryFn: async () => {
       const found = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true });
-      // The newest row stands for the published text, so that text must not be older than the rows.
+      // The newest row represents the published content, so that content must not be older than the rows.
       await client.refetchQueries({ queryKey: ['config', name] }, { cancelRefetch: false });
       return found;
     },
@@ -57,12 +57,12 @@ export function History({ name, published }: { name: ConfigName; published: Publ
         const previous = (now && formal[1]) ?? rows[0];
         const chosen = one ?? previous?.id ?? '';
         const compared = other ?? now?.id ?? NOW;
-        /** A version is compared with the published text, and that one with the version before it. */
+        /** A version is compared with the published content, and that one with the version before it. */
         const choose = (id: string): void => {
           setOne(id);
           setOther(id === now?.id ? (formal[1]?.id ?? null) : null);
         };
-        // What is published now is the newest, whatever variants have been published since.
+        // What is published now is the newest, whatever gray versions have been published since.
         const order = (id: string): bigint => (id === NOW || id === now?.id ? NEWEST : BigInt(id));
         const [older, newer] = order(chosen) > order(compared) ? [compared, chosen] : [chosen, compared];
         return (
@@ -103,8 +103,8 @@ export function History({ name, published }: { name: ConfigName; published: Publ
   );
 }
 
-/** Who sees a version, if it is one of a variant. */
-const variantOf = ({ grayName, grayRule }: HistoryRow): WhichVariant | undefined => (grayName && grayRule ? { grayName, grayRule } : undefined);
+/** The gray key of a history row, if it has one. */
+const grayKeyOf = ({ grayName, grayRule }: HistoryRow): GrayKey | undefined => (grayName && grayRule ? { grayName, grayRule } : undefined);
 
 const useVersion = (name: ConfigName, id: string) =>
   useQuery({
@@ -123,22 +123,22 @@ interface ComparedProps {
   isAlone: boolean;
   /** The history has one row. */
   isOnly: boolean;
-  /** An earlier text has replaced the older one: going to it is possible, but not what the page proposes. */
+  /** Earlier content has replaced the older one: going to it is possible, but not what the page proposes. */
   isOfMistake: boolean;
-  /** Somebody looks at the change from one to the other, and may want to undo it. */
+  /** The user is viewing a single change, and may want to revert it. */
   isOneChange: boolean;
   onBack: (row: HistoryRow) => void;
 }
 
 function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake, isOneChange, onBack }: ComparedProps) {
   const { t, i18n } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope();
   const [before, after] = [useVersion(name, older), useVersion(name, newer)];
   const second = newer === NOW ? (published.config?.content ?? '') : after.data?.content;
   const label = (row: HistoryRow, isOlder: boolean): string => {
     const facts = { time: exact(row.modifyTime, i18n.language), user: row.srcUser ?? row.srcIp ?? '–' };
-    const variant = variantOf(row);
-    if (variant) return t('Gray version for {{who}}: {{time}}, {{user}}', { who: who(variant), ...facts });
+    const gray = grayKeyOf(row);
+    if (gray) return t('Gray version for {{who}}: {{time}}, {{user}}', { who: who(gray), ...facts });
     return isOlder ? t('Older: {{time}}, {{user}}', facts) : t('Newer: {{time}}, {{user}}', facts);
   };
   const ofNewer = (first: HistoryRow): string => {
@@ -148,7 +148,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   };
   const typeOf = (row: HistoryRow): string => String(row.attributes?.['type'] ?? published.config?.type ?? 'text');
   const isEqual = before.data !== undefined && before.data.content === second;
-  // Each text that is not the published one can be published again.
+  // Each version that is not the published one can be published again.
   const versions = isEqual && newer === NOW ? [] : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
   const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake);
   const actionOf = (row: HistoryRow): string => {
@@ -168,7 +168,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
           <span className="row">
             {versions.map(row => (
               <button key={row.id} type="button" className={isProposed(row) ? 'button main' : 'button'} onClick={() => onBack(row)}>
-                {/* The sign of the text: two of one second have the same name. */}
+                {/* The sign of the content: two of one second have the same name. */}
                 {versions.length > 1 && (row === before.data ? <i className="gone" aria-hidden="true">−</i> : <i className="came" aria-hidden="true">+</i>)}
                 {actionOf(row)}
               </button>
@@ -183,7 +183,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
               {isAlone && isOnly ? (
                 <Editor key={row.id} text={plain(row.content ?? '')} type={typeOf(row)} label={t('Published now')} />
               ) : (
-                <Difference before={row.content ?? ''} after={second} type={typeOf(row)} labels={[label(row, true), ofNewer(row)]} />
+                <Diff before={row.content ?? ''} after={second} type={typeOf(row)} labels={[label(row, true), ofNewer(row)]} />
               )}
             </Suspense>
           )
@@ -206,21 +206,21 @@ interface RollBackProps {
 
 function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const { t, i18n } = useTranslation();
-  const who = useVariantName();
-  const variant = variantOf(row);
-  const current = variant ? published.variants.find(one => one.grayName === row.grayName) : published.config;
+  const who = useGrayScope();
+  const gray = grayKeyOf(row);
+  const current = gray ? published.grayVersions.find(one => one.grayName === row.grayName) : published.config;
   const place = useNamespaceName()(name.namespaceId);
   const user = row.srcUser ?? row.srcIp ?? t('another user');
   const facts = { name: name.dataId, place, time: exact(row.modifyTime, i18n.language) };
   return (
     <Release
-      title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : variant ? t('Restart the gray release for {{who}}?', { who: who(variant) }) : t('Restore {{name}}?', facts)}
+      title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
-      // A variant that is still there keeps its present clients.
-      changes={[changeOf(name, current, row.content ?? '', attributesThen(row, current), current ? undefined : variant)]}
+      // A gray version that is still there keeps its present clients.
+      changes={[changeOf(name, current, row.content ?? '', attributesThen(row, current), current ? undefined : gray)]}
       allowed={published.rights}
       reason={t('Roll back to the version from {{time}}', { time: stamp(row.modifyTime) })}
-      done={variant ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : variant) }) : t('Published to {{place}}.', { place })}
+      done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : gray) }) : t('Published to {{place}}.', { place })}
       onDone={onDone}
       onClose={onClose}
     >

@@ -1,7 +1,7 @@
-// Work on many configs at once.
+// Bulk operations on configs.
 
 import { type ConfigHit, type Page, type Params, download, get } from '../../api';
-import { nameOf, variantsOf } from '../../lib/published';
+import { nameOf, grayVersionsOf } from '../../lib/published';
 import { type Released, type Route, type Step, sendSteps } from '../../lib/release';
 
 /** All configs that a search finds, not only those of one page. */
@@ -21,15 +21,18 @@ export async function exportConfigs(all: ConfigHit[]): Promise<void> {
 
 export const exportNamespace = (namespaceId: string): Promise<void> => download('v3/console/cs/config/export2', { namespaceId });
 
-/** The variants of so many configs are asked for at the same time. */
+/** Maximum number of concurrent requests for gray versions. */
 const AT_ONCE = 50;
 
-/** Deletes configs with their variants, which nobody would find later. Variants have the rules of their config, so a dry run needs none. */
+/**
+ * Deletes configs with their gray versions, which could not be found later. Those have the approval rules of their config, so a dry
+ * run skips them.
+ */
 export async function deleteConfigs(all: ConfigHit[], route: Route): Promise<Released> {
   const steps: Step[] = [];
   for (let at = 0; at < all.length; at += AT_ONCE) {
     const some = all.slice(at, at + AT_ONCE).map(nameOf);
-    const found = await Promise.all(some.map(name => (route.dryRun ? Promise.resolve([]) : variantsOf(name))));
+    const found = await Promise.all(some.map(name => (route.dryRun ? Promise.resolve([]) : grayVersionsOf(name))));
     steps.push(...some.flatMap((name, place) => [{ ...name }, ...found[place]!.map(({ grayName }) => ({ ...name, grayName }))]));
   }
   return sendSteps(steps, route);

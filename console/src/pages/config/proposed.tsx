@@ -1,4 +1,4 @@
-// The open proposals of a config, above its page: whoever changes it now makes them outdated.
+// The open proposals of a config, above its page: a change now would make them outdated.
 
 import { useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
@@ -19,7 +19,7 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
   const open = data.filter(({ phase, configs }) => phase === 'open' && configs.some(one => one.resourceRevision === undefined && one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId));
   const client = useQueryClient();
   const wereOpen = useRef<number[]>([]);
-  // The note of a published proposal goes, so its text or variant must come.
+  // When a proposal is published its notice disappears, so the new version must be loaded.
   useEffect(() => {
     if (data.some(({ id, phase }) => phase === 'published' && wereOpen.current.includes(id))) void client.invalidateQueries({ queryKey: ['config', { namespaceId, groupName, dataId }] });
     wereOpen.current = open.map(one => one.id);

@@ -1,23 +1,23 @@
-// What all tabs of a config's page share: its text, its variants, and the rights of the user.
+// What all tabs of a config's page share: its content, its gray versions, and the rights of the user.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
-import { rightsTo, variantsOf } from '../../lib/published';
+import { rightsTo, grayVersionsOf } from '../../lib/published';
 import type { Published } from '../config';
 
 export const usePublished = (name: ConfigName, refetchInterval: number | false = false) =>
   useQuery({
     queryKey: ['config', name],
     queryFn: async (): Promise<Published> => {
-      const [config, variants, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), variantsOf(name), rightsTo(name)]);
-      return { config, variants, canWrite: rights.write, rights };
+      const [config, grayVersions, rights] = await Promise.all([get<Config | null>('v3/console/cs/config', { ...name }), grayVersionsOf(name), rightsTo(name)]);
+      return { config, grayVersions, canWrite: rights.write, rights };
     },
     refetchInterval,
-    // The text may be large. `useFollowsChanges` reads it again when it has changed.
+    // The content may be large. `useFollowsChanges` reads it again when it has changed.
     refetchOnWindowFocus: false,
   });
 
-/** Reloads the text and history of a config after a change. To notice one, it polls the newest row of the history. */
+/** Reloads the content and history of a config after a change. To notice one, it polls the newest row of the history. */
 export function useFollowsChanges(name: ConfigName): void {
   const client = useQueryClient();
   const queryKey = ['newest change', name];

@@ -1,8 +1,8 @@
-// Publishing what somebody has written, and what happens when somebody else was quicker.
+// Publishing a draft, and handling concurrent changes.
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, Refusal, type Variant } from '../../api';
+import { type Config, type ConfigName, Refusal, type GrayVersion } from '../../api';
 import { Superseded, check, syntaxOf } from '../../lib/checker';
 import { plain, withEndsOf } from '../../lib/ends';
 import { messageOf } from '../../lib/format';
@@ -14,7 +14,7 @@ import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
 import type { Base, Writing } from './draft';
 
-/** What somebody else has published. */
+/** What another user has published. */
 interface Theirs {
   text: string;
   md5: string;
@@ -35,42 +35,42 @@ type Begin = NonNullable<ReleaseProps<Released>['begin']>;
 
 interface Work {
   name: ConfigName;
-  source: Config | Variant | null;
-  variant?: Variant;
+  source: Config | GrayVersion | null;
+  gray?: GrayVersion;
   writing: Writing;
   onReview: (shows: boolean) => void;
 }
 
-export function usePublishing({ name, source, variant, writing, onReview }: Work) {
+export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [theirs, setTheirs] = useState<Theirs | null>(null);
   const [state, setState] = useState(IDLE);
   /** What the release dialog is open with. */
   const [asked, setAsked] = useState<{ change: Change; begin: Begin } | null>(null);
-  /** What was typed there before somebody else was quicker. */
+  /** The dialog's input from before the conflict. */
   const [typed, setTyped] = useState<Begin>({});
   const { original, fields } = writing;
   const syntax = syntaxOf(fields.type, name.dataId, Boolean(source?.encryptedDataKey));
-  const published = () => newest(name, variant?.grayName);
-  /** The published text that the draft has taken in, and may replace. */
+  const published = () => newest(name, gray?.grayName);
+  /** The published content that the draft has taken in, and may replace. */
   const base: Base = theirs ?? writing.base;
 
   /** What was published after the draft began, unless this page has published it or has taken it in. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
   const isUntouched = writing.text === original;
-  const takeNewer = useEffectEvent(({ content, md5 }: Config | Variant) => {
+  const takeNewer = useEffectEvent(({ content, md5 }: Config | GrayVersion) => {
     if (writing.now() !== original) return;
     writing.rebase({ text: content, md5 });
     writing.write(plain(content));
   });
-  // Without a change of the text, the editor shows what is published.
+  // Without a change of the content, the editor shows what is published.
   useEffect(() => {
     if (newer && isUntouched) takeNewer(newer);
   }, [newer, isUntouched]);
 
   /** Puts the changes of both together, to be looked at. */
-  const bringTogether = (text: string, now: Config | Variant | null): void => {
+  const mergeDraft = (text: string, now: Config | GrayVersion | null): void => {
     const user = (now && 'createUser' in now && now.createUser) || t('another user');
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
     setTheirs(other);
@@ -81,16 +81,16 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
     void refresh();
   };
 
-  /** Whether the draft replaces what is published now. If somebody else was quicker, both changes are put together. */
+  /** Whether the draft is based on the published version. If not, both changes are merged. */
   const isCurrent = async (): Promise<boolean> => {
     const now = await published();
     if ((now?.md5 ?? '') === base.md5) return true;
-    bringTogether(writing.now(), now);
+    mergeDraft(writing.now(), now);
     return false;
   };
 
   const drafted = (): Change => {
-    const own = variant ? {} : { configTags: fields.tags, desc: fields.description || undefined };
+    const own = gray ? {} : { configTags: fields.tags, desc: fields.description || undefined };
     const change = changeOf(name, source, withEndsOf(base.text, writing.now()), { ...own, type: fields.type });
     return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
   };
@@ -108,7 +108,7 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
     setState({ ...IDLE, sent });
   };
 
-  /** Opens the release dialog, unless the text has to be looked at again. */
+  /** Opens the release dialog, unless the content has to be looked at again. */
   const ask = async (begin: Begin = {}): Promise<void> => {
     if (!(await isCurrent())) return;
     setAsked({ change: drafted(), begin: { ...typed, ...begin } });
@@ -124,14 +124,14 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
       if (needsApproval(error) || (error instanceof Refusal && error.isForbidden)) return refresh().then(() => ask());
       if (!isConflict(error)) throw error;
       const now = await published();
-      if (!now || now.content !== change.after!.content) return bringTogether(writing.now(), now);
+      if (!now || now.content !== change.after!.content) return mergeDraft(writing.now(), now);
       // An earlier try has arrived, only its answer has not. The id of this one would undo nothing.
       await sendChanges([{ ...change, md5: now.md5 }], route);
       await finish({ change });
     }
   };
 
-  /** Does something with a draft that can be published, and tells beside the button when it fails. */
+  /** Runs an action on a publishable draft, and shows a failure beside the button. */
   const withDraft = async (work: (text: string) => Promise<void>): Promise<void> => {
     const text = writing.now();
     const isNew = writing.base.md5 === '';
@@ -140,26 +140,26 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
     try {
       await work(text);
     } catch (error) {
-      // Somebody went on typing: that text is another one.
+      // The user kept typing, so the content has changed.
       setState(error instanceof Superseded ? IDLE : { ...IDLE, error: messageOf(error) });
     }
   };
 
   /** The release dialog has done its work. */
-  const onDone = async ({ answer, isProposed, isTrial, changes }: Outcome<Released>): Promise<void> => {
-    if (!isProposed && !isTrial) return finish({ ...answer, change: changes[0]! });
+  const onDone = async ({ answer, isProposed, startsGray, changes }: Outcome<Released>): Promise<void> => {
+    if (!isProposed && !startsGray) return finish({ ...answer, change: changes[0]! });
     writing.discard();
-    // These belong to the config, not to a trial: they stay a draft.
+    // These belong to the config, not to a gray release: they stay a draft.
     const before = changes[0]!.before?.attributes;
-    if (isTrial && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
-    if (isTrial && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
+    if (startsGray && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
+    if (startsGray && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
   };
 
-  /** The dialog closes over the text with both changes. What was typed is there when it opens again. */
+  /** The dialog closes over the content with both changes. What was typed is there when it opens again. */
   const onConflict = async ({ why, ...rest }: Typed): Promise<void> => {
     writing.setField('why', why);
     setTyped(rest);
-    bringTogether(writing.now(), await published());
+    mergeDraft(writing.now(), await published());
     setAsked(null);
   };
 
@@ -180,7 +180,7 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
     /** Publishes now. A syntax error leads to the dialog. */
     publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
     ask: (begin?: Begin) => withDraft(() => ask(begin)),
-    dialog: asked && { changes: [asked.change], begin: asked.begin, atOnce: asked.begin.isTrial, reason: fields.why, onDone, onConflict, onClose: () => setAsked(null) },
+    dialog: asked && { changes: [asked.change], begin: asked.begin, atOnce: asked.begin.startsGray, reason: fields.why, onDone, onConflict, onClose: () => setAsked(null) },
     onUndone,
     forget: () => setTheirs(null),
   };

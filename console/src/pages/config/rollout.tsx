@@ -2,38 +2,38 @@
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, Variant } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api';
 import { part } from '../../lib/part';
-import { type Audience, type Readers, addressesOf, audienceOf, ruleOf } from '../../lib/published';
+import { type Audience, type Listeners, addressesOf, audienceOf, ruleOf } from '../../lib/published';
 import { grown, nextStep } from '../../lib/steps';
 import { Time } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
-import { End, GiveToAll } from './ending';
+import { StopGrayRelease, ReleaseToAll } from './ending';
 import { usePublished } from './published';
-import { withAddresses } from './variants';
+import { withAddresses } from './gray';
 
-const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Diff = part(() => import('../../ui/editor'), 'Diff');
 
 /** How often the page checks for a new stable version, ms. */
 const WATCH_MS = 5_000;
 
 type Asked = { what: 'stop' | 'all' } | { what: 'next'; addresses: string[] } | null;
 
-export function Rollout({ name, published, variant, found }: { name: ConfigName; published: Published; variant: Variant; found: Readers }) {
+export function Rollout({ name, published, gray, found }: { name: ConfigName; published: Published; gray: GrayVersion; found: Listeners }) {
   const { t } = useTranslation();
-  const who = useVariantName()(variant);
+  const who = useGrayScope()(gray);
   const [asked, setAsked] = useState<Asked>(null);
   // What a dialog shows stays as it is.
   usePublished(name, asked === null && WATCH_MS);
-  const { config, variants, canWrite, rights } = published;
+  const { config, grayVersions, canWrite, rights } = published;
   const addresses = [...new Set(found.clients.map(one => one.ip))].sort();
-  const reached = addressesOf(variant);
-  const next = ruleOf(variant).type === 'beta' ? nextStep(reached.length, addresses.length) : null;
-  const shared = { name, published, variant, onClose: () => setAsked(null) };
+  const reached = addressesOf(gray);
+  const next = ruleOf(gray).type === 'beta' ? nextStep(reached.length, addresses.length) : null;
+  const shared = { name, published, gray, onClose: () => setAsked(null) };
   return (
-    <section className="release" aria-label={variants.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
+    <section className="release" aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
       <div className="section">
         <h2>{t('Gray release running on {{who}}', { who })}</h2>
         {canWrite && (
@@ -52,18 +52,18 @@ export function Rollout({ name, published, variant, found }: { name: ConfigName;
           </div>
         )}
       </div>
-      {config && config.modifyTime > variant.modifyTime && (
+      {config && config.modifyTime > gray.modifyTime && (
         <div className="note warn" role="status">
           <p>{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</p>
         </div>
       )}
-      {asked?.what === 'stop' && <End {...shared} atOnce />}
-      {asked?.what === 'all' && <GiveToAll {...shared} />}
+      {asked?.what === 'stop' && <StopGrayRelease {...shared} atOnce />}
+      {asked?.what === 'all' && <ReleaseToAll {...shared} />}
       {asked?.what === 'next' && (
         <Release
           title={t('Expand to {{count}} addresses', { count: asked.addresses.length })}
           action={t('Edit addresses')}
-          changes={[withAddresses(name, variant, asked.addresses)]}
+          changes={[withAddresses(name, gray, asked.addresses)]}
           allowed={rights}
           atOnce
           done={t('Updated the addresses of the gray release.')}
@@ -71,12 +71,12 @@ export function Rollout({ name, published, variant, found }: { name: ConfigName;
         />
       )}
       <div className="gray-sides">
-        <Side title={t('Stable version')} scope={t('All other clients')} publishedMs={config?.modifyTime} audience={audienceOf(found, '', variants.length)} />
-        <Side title={t('Gray version')} scope={who} publishedMs={variant.modifyTime} audience={audienceOf(found, variant.grayName, variants.length)} isGray />
+        <Side title={t('Stable version')} scope={t('All other clients')} publishedMs={config?.modifyTime} audience={audienceOf(found, '', grayVersions.length)} />
+        <Side title={t('Gray version')} scope={who} publishedMs={gray.modifyTime} audience={audienceOf(found, gray.grayName, grayVersions.length)} isGray />
       </div>
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Stable version'), t('Gray version')]} />
+          <Diff before={config?.content ?? ''} after={gray.content} type={gray.type ?? 'text'} labels={[t('Stable version'), t('Gray version')]} />
         </Suspense>
       </div>
     </section>

@@ -1,9 +1,9 @@
-// What only the history knows of a variant: why it was published, and which text for everyone it began from.
+// What only the history knows of a gray version: why it was published, and which stable version it is based on.
 
-import { type ConfigName, type HistoryRow, type Page, type Variant, get } from '../../api';
+import { type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
 import { partsOfReason } from '../../lib/reasons';
 
-/** Rows of the history that are searched; the server gives no more at once. */
+/** Rows of the history that are searched; the server returns no more in one page. */
 const ROWS_MAX = 500;
 
 /** The server takes a reason of this length in any language, bytes. */
@@ -17,23 +17,23 @@ export const joined = (reasons: string[]): string =>
   }, '');
 
 export interface Story {
-  /** The reasons that were given since the variant began, oldest first. They go along when everybody gets its text. */
+  /** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
   reason: string;
-  /** The text for everyone else when it began; `null`: nobody has published one since. */
+  /** The stable content when it began; `null`: no stable version was published since. */
   base: string | null;
 }
 
-export async function storyOf(name: ConfigName, variant: Variant): Promise<Story> {
+export async function storyOf(name: ConfigName, gray: GrayVersion): Promise<Story> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
-  const isOwn = (row: HistoryRow): boolean => row.grayName === variant.grayName;
+  const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
   const told = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
-  // A variant that an undo has brought back goes on with its story.
+  // A gray version that an undo has restored keeps its earlier descriptions.
   const start = pageItems.findIndex(row => isOwn(row) && row.opType.trim() === 'I' && !told(row).undoes);
   const since = start < 0 ? pageItems : pageItems.slice(0, start + 1);
   const reasons = since.filter(row => isOwn(row) && row.opType.trim() !== 'D' && !told(row).undoes).map(row => told(row).words);
   const reason = joined(reasons.reverse());
-  const first = since.findLast(row => row.publishType !== 'gray' && (start >= 0 || row.modifyTime > variant.modifyTime));
+  const first = since.findLast(row => row.publishType !== 'gray' && (start >= 0 || row.modifyTime > gray.modifyTime));
   if (!first || first.opType.trim() === 'I') return { reason, base: first ? '' : null };
-  // Of an update or a deletion, the row has the text from before.
+  // Of an update or a deletion, the row has the content from before.
   return { reason, base: (await get<HistoryRow>('v3/console/cs/history', { ...name, nid: first.id })).content ?? '' };
 }

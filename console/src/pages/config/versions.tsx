@@ -7,18 +7,18 @@ import { reasonInWords } from '../../lib/reasons';
 import { PAGE_SIZE } from '../../lib/versions';
 import { Columns } from '../../ui/columns';
 import { Pager, Time } from '../../ui/parts';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 
-/** The text that is published now, when no row has it. */
+/** The content that is published now, when no row has it. */
 export const NOW = 'now';
 
 interface Props {
   found: Page<HistoryRow>;
   published: Published;
-  /** The row of the published text, if this page has it. */
+  /** The row of the published content, if this page has it. */
   now: HistoryRow | undefined;
-  /** An earlier version with the published text, if other texts were published between them. */
+  /** An earlier version with the published content, if other versions were published between them. */
   same: HistoryRow | undefined;
   /** What is compared: by the first column, and by the second one. */
   pair: [string, string];
@@ -30,14 +30,14 @@ interface Props {
 
 export function Versions({ found, published, now, same, pair: [chosen, compared], older, newer, onChoose, onCompare }: Props) {
   const { t, i18n } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
-  const ofVariants: Record<string, string> = { I: t('started a gray release'), U: t('updated a gray version'), D: t('stopped a gray release') };
-  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? ofVariants : operations)[opType.trim()] ?? opType;
-  /** Whose text it is now: the row of a change has the clients from before it. */
+  const grayOperations: Record<string, string> = { I: t('started a gray release'), U: t('updated a gray version'), D: t('stopped a gray release') };
+  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? grayOperations : operations)[opType.trim()] ?? opType;
+  /** The current scope of a gray version. The row of a change has the scope from before it. */
   const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
-    const variant = published.variants.find(one => one.grayName === grayName) ?? { grayName, grayRule };
-    return variant.grayRule ? who(variant) : grayName;
+    const gray = published.grayVersions.find(one => one.grayName === grayName) ?? { grayName, grayRule };
+    return gray.grayRule ? who(gray) : grayName;
   };
   const row = (id: string, canChoose: boolean, content: React.ReactNode) => (
     <tr key={id} className={older === newer ? undefined : id === older ? 'older' : id === newer ? 'newer' : undefined} onClick={canChoose ? () => onChoose(id) : undefined}>

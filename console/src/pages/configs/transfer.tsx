@@ -21,7 +21,7 @@ import { Release, type ReleaseProps } from '../../ui/release';
 import { Preview } from '../../ui/release/preview';
 import { FromNacos } from '../import/link';
 
-const Bring = part(() => import('../stages/bring'), 'Bring');
+const Promote = part(() => import('../stages/promote'), 'Promote');
 
 /** Namespaces into which this user may write something, or with `whole` everything, and the one to begin with. */
 function useWritable(whole = false) {
@@ -96,13 +96,13 @@ function GoalFields({ label, among, goal, canStop = true, onChange }: { label: s
 /** Configs that a list names. */
 const LISTED_MAX = 200;
 
-/** What overwrites configs: the namespace, and how to read the new text of each. */
+/** What overwrites configs: the namespace, and how to read the new content of each. */
 interface Incoming {
   namespaceId: string;
   read: (item: Item) => Promise<Version>;
 }
 
-/** Reads both texts only when somebody asks for the difference. */
+/** Reads both versions only when the user asks for the diff. */
 function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; incoming: Incoming }) {
   const { t } = useTranslation();
   const id = useId();
@@ -130,13 +130,13 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('Overwrite'), 'same content': t('unchanged') };
   const named = (all: Item[] = [], more: (message: string) => string | undefined = inOwnWords): string[] =>
     all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')));
-  const differenceAt = (at: number): ReactNode => {
+  const diffAt = (at: number): ReactNode => {
     const item = done.plannedData![at]!;
-    // The dry run of a proposal does not tell which configs exist.
+    // The dry run of a proposal does not say which configs exist.
     return incoming && (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />;
   };
   const lists = [
-    { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: differenceAt },
+    { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: diffAt },
     { title: t('With syntax errors'), items: named(done.warnData) },
     { title: t('Skipped'), items: named(done.skipData) },
     { title: planned ? t('Will be rejected') : t('Failed'), items: named(done.failData) },
@@ -240,7 +240,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const among = hasAi ? own : all.filter(one => own.includes(one) || rights.any('r', 'config', one.namespace));
   const isOwn = wanted.namespaceId === '' || rights.all('w', 'config', wanted.namespaceId);
   const goal = !isOwn && wanted.policy === 'ABORT' ? { ...wanted, policy: 'SKIP' } : wanted;
-  // The next step shows the differences, keeps the keys that may differ, and proposes what the user may not write.
+  // The next step shows the diffs, keeps the environment-specific keys, and proposes what the user may not write.
   const goesOn = !hasAi && (goal.policy === 'OVERWRITE' || !isOwn);
   const read = async ({ group, dataId }: Item): Promise<Version> => {
     const source = await newest(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
@@ -249,7 +249,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   if (brings) {
     return (
       <Suspense>
-        <Bring names={chosen} to={goal.namespaceId} onlyNew={goal.policy !== 'OVERWRITE'} onClose={onClose} />
+        <Promote names={chosen} to={goal.namespaceId} onlyNew={goal.policy !== 'OVERWRITE'} onClose={onClose} />
       </Suspense>
     );
   }

@@ -37,7 +37,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
     if (now) void begin();
     else void send<Plan>(`${FOLLOW}/plan`, setPlan);
   };
-  /** What is refused is told beside its field. */
+  /** Errors are shown beside their fields. */
   const send = <T,>(path: string, then: (answer: T) => unknown): Promise<unknown> => {
     setBusy(true);
     setSaid('');

@@ -8,7 +8,7 @@ import { Reasons } from './reasons';
 import { Users } from './remaining';
 import { FOLLOW } from './status';
 
-/** Ends following. If somebody still uses the other registry, it names them and changes nothing at first. */
+/** Finishes the sync. If applications still use the remote registry, the first attempt lists them and changes nothing. */
 export function Finish({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();

@@ -6,7 +6,7 @@ interface Typed {
   password: string;
   choose: (change: { user?: string; password?: string }) => void;
   error: string;
-  /** The server has a password, which it does not tell, and would replace it by an empty one. */
+  /** The server never returns the stored password, and would replace it with an empty one. */
   isAgain?: boolean;
 }
 

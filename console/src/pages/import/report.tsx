@@ -117,7 +117,7 @@ function Warning({ text }: { text: string }) {
   );
 }
 
-/** `isOpen`: its kinds are in sight at first. */
+/** `isOpen`: it is expanded at first. */
 function List({ title, count, rows, isOpen = false }: { title: string; count: number; rows: Row[]; isOpen?: boolean }) {
   const { t } = useTranslation();
   const names: Record<ItemKind, string> = {

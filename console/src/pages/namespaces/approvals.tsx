@@ -12,7 +12,7 @@ import { useRefresh, useSession } from '../../session';
 import { Loaded, Missing } from '../../ui/loaded';
 import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { Approvers, Consequences, RuleList, mayHurryIn, someOf, useCovered, useOutlook } from './rules';
+import { Approvers, Consequences, RuleList, canSkipApprovalIn, someOf, useCovered, useOutlook } from './rules';
 
 interface Props {
   namespace: Namespace;
@@ -21,8 +21,8 @@ interface Props {
 }
 
 const presentOf = async (namespaceId: string) => {
-  const [outlook, mayHurry] = await Promise.all([get<Outlook>(APPROVALS, { namespaceId }), mayHurryIn(namespaceId)]);
-  return { ...outlook, mayHurry };
+  const [outlook, canSkipApproval] = await Promise.all([get<Outlook>(APPROVALS, { namespaceId }), canSkipApprovalIn(namespaceId)]);
+  return { ...outlook, canSkipApproval };
 };
 
 type Present = Awaited<ReturnType<typeof presentOf>>;
@@ -138,7 +138,7 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
   const isStuck = others.length < needed;
   const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: Route): Promise<Released> => {
     // These routes have no dry run. The dialog asks for one after a refusal, to learn what is allowed.
-    if (dryRun && !propose && !(emergencyReason && (await mayHurryIn(namespaceId)))) throw new Refusal(403, 'others must approve this change first');
+    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId)))) throw new Refusal(403, 'others must approve this change first');
     if (dryRun) return {};
     if (propose) return { proposal: (await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })).id };
     await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted), emergencyReason });
@@ -149,8 +149,8 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
       title={t('Relax the rule for {{name}}?', { name })}
       action={t('Save')}
       send={send}
-      allowed={{ write: true, approvals: needed, emergency: present.mayHurry }}
-      begin={isStuck && present.mayHurry ? { choice: 'emergency' } : undefined}
+      allowed={{ write: true, approvals: needed, emergency: present.canSkipApproval }}
+      begin={isStuck && present.canSkipApproval ? { choice: 'emergency' } : undefined}
       done={t('Relaxed the rule for {{name}}.', { name })}
       back={false}
       onClose={onClose}
@@ -166,19 +166,19 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
         </div>
       </div>
       {others.length > 0 && <p className="second">{t('Only administrators can approve this: {{names}}', { names: someOf(others) })}</p>}
-      {isStuck && <WayOut needed={needed} mayHurry={present.mayHurry} />}
+      {isStuck && <WayOut needed={needed} canSkipApproval={present.canSkipApproval} />}
     </Release>
   );
 }
 
 /** For a lower rule that too few administrators could approve. */
-export function WayOut({ needed, mayHurry }: { needed: number; mayHurry: boolean }) {
+export function WayOut({ needed, canSkipApproval }: { needed: number; canSkipApproval: boolean }) {
   const { t } = useTranslation();
   return (
     <div className="note warn" role="status">
       <p>
         <strong>{t('There are not enough approvers. Other administrators required: {{count}}.', { count: needed })}</strong>{' '}
-        {mayHurry ? t('Use an emergency publish, or add an administrator and then propose the change.') : t('Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.')}
+        {canSkipApproval ? t('Use an emergency publish, or add an administrator and then propose the change.') : t('Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.')}
       </p>
       <Link to="/access" className="button">
         {t('Open users and roles')}

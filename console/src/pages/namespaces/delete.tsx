@@ -11,17 +11,17 @@ import { APPROVALS, type Outlook, strictest } from '../../lib/rules';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
-import { useTell } from '../../ui/told';
+import { useNotify } from '../../ui/notice';
 import { holdingsOf } from './holdings';
-import { mayHurryIn } from './rules';
+import { canSkipApprovalIn } from './rules';
 
-/** So many names of each kind are shown. */
+/** Maximum number of names of each kind that are shown. */
 const NAMED = 8;
 
 export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Namespace; onRemoveRules: () => void; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const tell = useTell();
+  const notify = useNotify();
   const go = useNavigate();
   const [isEmergency, setIsEmergency] = useState(false);
   const [namespaceId, name] = [namespace.namespace, namespace.namespaceShowName];
@@ -29,14 +29,14 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
     queryKey: ['held', namespaceId],
     gcTime: 0,
     queryFn: async () => {
-      const [services, configs, held, { rules }, mayHurry] = await Promise.all([
+      const [services, configs, held, { rules }, canSkipApproval] = await Promise.all([
         get<Page<ServiceHit> & { instances: number }>('v3/console/rnacos/services', { namespaceId, withInstances: true, pageNo: 1, pageSize: NAMED }),
         get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId, withoutAi: true, pageNo: 1, pageSize: NAMED }),
         holdingsOf(namespaceId),
         get<Outlook>(APPROVALS, { namespaceId }),
-        mayHurryIn(namespaceId),
+        canSkipApprovalIn(namespaceId),
       ]);
-      return { services, configs, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, mayHurry };
+      return { services, configs, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, canSkipApproval };
     },
   });
   const title = t('Delete {{name}}?', { name });
@@ -48,7 +48,7 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
           <button type="button" className="button" onClick={onClose}>
             {t('Cancel')}
           </button>
-          {query.data.mayHurry && (
+          {query.data.canSkipApproval && (
             <button type="button" className="button danger" onClick={() => setIsEmergency(true)}>
               {t('Emergency delete…')}
             </button>
@@ -75,7 +75,7 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
         });
         await go('/namespaces');
         await refresh();
-        return tell({ text: t('Deleted {{name}}.', { name }) });
+        return notify({ text: t('Deleted {{name}}.', { name }) });
       }}
     >
       <Loaded query={query} empty={({ services, configs, entries }) => services.totalCount + configs.totalCount + entries === 0 && <p className="second">{t('The namespace is empty.')}</p>}>

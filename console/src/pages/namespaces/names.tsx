@@ -63,7 +63,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
     const [id, namespaceName] = [text(form, 'id'), text(form, 'name')];
     const known = new Set(id ? [] : (await listed()).map(one => one.namespace));
     await post(PATH, { customNamespaceId: id, namespaceName, namespaceDesc: text(form, 'about') });
-    // The answer does not tell the ID that the server has chosen.
+    // The answer does not say the ID that the server has chosen.
     return id || (await listed()).find(one => !known.has(one.namespace) && one.namespaceShowName === namespaceName)!.namespace;
   };
   return (

@@ -1,4 +1,4 @@
-// The page of a namespace: what it holds, and all that is set for it. Whoever may read something of it sees this.
+// The page of a namespace: its contents and settings. Any user who may read something in it sees this.
 
 import { useQuery } from '@tanstack/react-query';
 import { type FormEvent, type ReactNode, useState } from 'react';
@@ -20,7 +20,7 @@ import { useTitleOf } from '../../ui/proposal';
 import { WayOut } from './approvals';
 import { type Asked, Dialogs } from './dialogs';
 import { Holdings } from './holdings';
-import { Approvers, Consequences, RuleList, mayHurryIn, useOutlook } from './rules';
+import { Approvers, Consequences, RuleList, canSkipApprovalIn, useOutlook } from './rules';
 import { useModes } from './syntax';
 
 export function NamespacePage() {
@@ -129,7 +129,7 @@ function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: Name
   const outlook = query.isPlaceholderData ? undefined : query.data;
   const proposed = useProposals().data?.filter(one => one.phase === 'open' && one.rules?.namespaceId === namespaceId) ?? [];
   const isStuck = proposed.length > 0 && !!outlook && outlook.administrators.length <= strictest(rules);
-  const mayHurry = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => mayHurryIn(namespaceId), enabled: isStuck, staleTime: 0 }).data ?? false;
+  const canSkipApproval = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => canSkipApprovalIn(namespaceId), enabled: isStuck, staleTime: 0 }).data ?? false;
   return (
     <>
       <RuleList rules={rules} below={line => outlook && <Approvers line={line} outlook={outlook} />} />
@@ -138,7 +138,7 @@ function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: Name
           {t('Pending proposal:')} <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
         </p>
       ))}
-      {isStuck && <WayOut needed={strictest(rules)} mayHurry={mayHurry} />}
+      {isStuck && <WayOut needed={strictest(rules)} canSkipApproval={canSkipApproval} />}
       <Missing query={query}>{t('Could not determine the eligible approvers.')}</Missing>
       {outlook && <Consequences outlook={outlook} saysLocked={!isStuck} onCoverAi={() => onAsk('with AI')} />}
     </>

@@ -15,7 +15,7 @@ import { AI_RULE_GROUPS, APPROVALS, type Line, type Outlook, approversOf, isForA
 import '../../styles/namespaces.css';
 
 /** Whether this user has the role for emergencies. The server tells it for any config. */
-export const mayHurryIn = async (namespaceId: string): Promise<boolean> => (await rightsTo({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
+export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> => (await rightsTo({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
 
 /** What these rules would mean. The answer has them as `about`, since an earlier one stays until the next has come. */
 export const useOutlook = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
@@ -67,7 +67,7 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
   );
 }
 
-/** So many users are named. The server lists at most `LISTED_MAX`. */
+/** Maximum number of users that are named. The server lists at most `LISTED_MAX`. */
 const NAMED = 12;
 const LISTED_MAX = 100;
 

@@ -78,7 +78,7 @@ function useAddress(): [string, string] {
   return [location.hostname, own?.split(':').at(-1) || location.port || (location.protocol === 'https:' ? '443' : '80')];
 }
 
-/** The listeners of so many of the newest configs are counted: clients over HTTP are in no other list. */
+/** The listeners of this many of the newest configs are counted: HTTP clients are in no other list. */
 const LISTENED_MAX = 3;
 
 async function hasClients(newest: ConfigName[], isAdministrator: boolean): Promise<boolean> {

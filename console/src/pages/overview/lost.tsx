@@ -1,5 +1,4 @@
-// Services that have lost their last instance. Nobody deregistered it, so the application has died or cannot reach the
-// cluster.
+// Services that have lost their last instance. It was not deregistered, so the application has crashed or cannot reach the cluster.
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
@@ -18,7 +17,7 @@ export type Found = Page<ServiceHit> & {
   /** How many services have problems. */
   troubled: number;
   instances: number;
-  /** How many instances were taken out of service. */
+  /** How many instances were taken offline. */
   out: number;
 };
 
@@ -60,7 +59,7 @@ export function LostFacts({ one }: { one: Lost }) {
   );
 }
 
-/** So many configs are named. */
+/** Maximum number of configs that are named. */
 const READ_MAX = 5;
 
 /** What is known of the last instance of a lost service: its process can no longer be asked. */

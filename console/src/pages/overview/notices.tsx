@@ -1,4 +1,4 @@
-// What waits for this user, and webhooks that fail. Nobody would open their pages to find out.
+// Proposals that need this user's attention, and failing webhooks. Users rarely open those pages by themselves.
 
 import type { UseQueryResult } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -12,7 +12,7 @@ import { Time } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { type Hook, isFailing } from '../webhooks/hooks';
 
-/** So many proposals are named. */
+/** Maximum number of proposals that are named. */
 const NAMED_MAX = 3;
 
 export function WaitingProposals() {

@@ -1,4 +1,4 @@
-// What a proposal is compared with where the server keeps no text from before.
+// What a proposal is compared with where the server keeps no content from before.
 
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import type { AiName } from '../../lib/ai';
@@ -6,17 +6,17 @@ import type { Proposal, Resource } from '../../lib/proposals';
 import { entryOf } from '../ai/kinds';
 import { compare } from '../ai/numbers';
 
-/** Rows of the history that are searched; the server gives no more at once. */
+/** Rows of the history that are searched; the server returns no more in one page. */
 const ROWS_MAX = 500;
 
-/** The text for everyone at a moment, or else now; `null`: there was none. */
+/** The stable version at a moment, or else now; `null`: there was none. */
 export async function generalText(name: ConfigName, atMs?: number): Promise<string | null> {
   const now = await get<Config | null>('v3/console/cs/config', { ...name });
   if (atMs === undefined) return now?.content ?? null;
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
   const next = pageItems.findLast(row => row.publishType !== 'gray' && row.modifyTime >= atMs);
   if (!next) return now?.content ?? null;
-  // Of an update or a deletion, the row has the text from before.
+  // Of an update or a deletion, the row has the content from before.
   return next.opType.trim() === 'I' ? null : ((await get<HistoryRow>('v3/console/cs/history', { ...name, nid: next.id })).content ?? null);
 }
 

@@ -1,4 +1,4 @@
-// One change of a proposal: what it concerns, its attributes, its syntax and its difference.
+// One change of a proposal: what it concerns, its attributes, its syntax and its diff.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
@@ -10,8 +10,8 @@ import { sentence } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { part } from '../../lib/part';
 import { configPath } from '../../lib/paths';
-import { type Proposal, type Proposed, type ProposedText, isHurried } from '../../lib/proposals';
-import { nameOf, readersOf } from '../../lib/published';
+import { type Proposal, type Proposed, type ProposedText, isEmergencyPublished } from '../../lib/proposals';
+import { nameOf, listenersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { indented } from '../../lib/readable';
 import type { AttributeChange } from '../../lib/release';
@@ -21,7 +21,7 @@ import { Apart, Attributes } from '../../ui/release/preview';
 import { generalText } from './before';
 import { ResourceChange } from './resource';
 
-const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Diff = part(() => import('../../ui/editor'), 'Diff');
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
 /** The AI entry that a change belongs to; `null` for a config. */
@@ -61,7 +61,7 @@ export function Named({ name, isLink = false }: { name: Proposed; isLink?: boole
   );
 }
 
-/** The rule of a variant is shown even if it stays: it says who gets the text. */
+/** The rule of a gray version is shown even if it stays: it says who gets the content. */
 function attributesIn({ type, attributes, changedAttributes }: ProposedText, { grayName }: Proposed, isPublished: boolean): AttributeChange[] {
   // Only the new values are known of what is published, and to a node of version 0.3.
   const changed = isPublished ? undefined : changedAttributes;
@@ -70,7 +70,10 @@ function attributesIn({ type, attributes, changedAttributes }: ProposedText, { g
   return [...(changed ?? []), ...stated.map(([name, value]) => ({ name, live: String(value), proposed: String(value) }))];
 }
 
-/** The text that a change was made from; `undefined`: it is not known any more. What others have published since is no part of the change. */
+/**
+ * The content that a change was based on; `undefined`: it is not known any more. What others have published since is no part of the
+ * change.
+ */
 function madeFrom({ live, liveMd5, base, earlier, isOutdated }: ProposedText, name: Proposed, { phase }: Proposal): string | null | undefined {
   if (phase === 'open') return isOutdated ? (base ?? live) : earlier ? earlier.content : live;
   return name.oldMd5 === '' ? null : liveMd5 === name.oldMd5 ? live : (base ?? undefined);
@@ -82,14 +85,14 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const { content, type, isOutdated, syntaxError, earlier } = text;
   const isOpen = proposal.phase === 'open';
   const entry = entryOf(name);
-  // The clients of a new variant have the text of the config so far.
-  const isNewVariant = !entry && Boolean(name.grayName) && content !== null && (isOpen ? !isOutdated && !earlier && text.live === null : name.oldMd5 === '');
+  // The clients of a new gray version have the content of the config so far.
+  const isNewGray = !entry && Boolean(name.grayName) && content !== null && (isOpen ? !isOutdated && !earlier && text.live === null : name.oldMd5 === '');
   const endedMs = isOpen ? undefined : proposal.endedMs;
-  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewVariant && shows });
-  const before = (isNewVariant ? general.data : undefined) ?? madeFrom(text, name, proposal);
+  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewGray && shows });
+  const before = (isNewGray ? general.data : undefined) ?? madeFrom(text, name, proposal);
   const readable = (one: string): string => withReturnsMarked(AI_GROUPS[name.groupName] ? indented(one) : one);
   const resource = name.resourceRevision === undefined ? null : entry;
-  const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isHurried(proposal));
+  const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isEmergencyPublished(proposal));
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
   const removal = name.grayName ? t('This proposal stops the gray release.') : t('This proposal deletes it.');
   return (
@@ -129,7 +132,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
       )}
       {shows && !resource && before !== undefined && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Base version'), t('Proposed')]} />
+          <Diff before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Base version'), t('Proposed')]} />
         </Suspense>
       )}
     </section>
@@ -140,7 +143,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
 function Reached({ name: proposed }: { name: Proposed }) {
   const { t } = useTranslation();
   const name = nameOf(proposed);
-  const { data } = useQuery({ queryKey: ['readers', name], queryFn: () => readersOf(name) });
+  const { data } = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name) });
   if (!data) return null;
   return (
     <p>

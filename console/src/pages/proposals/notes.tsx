@@ -1,4 +1,4 @@
-// Above a proposal: what stands in its way, when it will be published, and what has become of it.
+// Above a proposal: what blocks it, when it will be published, and its outcome.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -9,7 +9,7 @@ import { aiVersionsPath } from '../../lib/ai';
 import { ahead, moment, sentence } from '../../lib/format';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
-import { type Proposal, type ProposedText, isHurried, lastWords } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isEmergencyPublished, lastWords } from '../../lib/proposals';
 import { nameOf } from '../../lib/published';
 import { lowers } from '../../lib/rules';
 import { Arrival, UndoButton } from '../../ui/release/after';
@@ -29,7 +29,7 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
   const { t, i18n } = useTranslation();
   const { phase, isOutdated, isApproved, schedule, error, endedBy, warnings = [] } = proposal;
   const why = sentence(inOwnWords(error));
-  if (phase === 'published' || isHurried(proposal)) return <Published proposal={proposal} texts={texts} />;
+  if (phase === 'published' || isEmergencyPublished(proposal)) return <Published proposal={proposal} texts={texts} />;
   if (phase === 'withdrawn') return why && <Note>{why}</Note>;
   if (phase === 'rejected') {
     return (
@@ -58,7 +58,7 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
         </Note>
       )}
       {warnings
-        // Nobody needs to approve what is outdated.
+        // An outdated proposal needs no approval.
         .filter(one => !one.startsWith('the proposal is outdated') && !(isOutdated && one.startsWith('too few')))
         .map(one => (
           <Note key={one} tone="warn">
@@ -92,23 +92,23 @@ async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<numbe
   return pageItems.find(row => row.modifyTime === endedMs)?.release ?? null;
 }
 
-/** As after any release: the arrival at the clients, and the way back. */
+/** As after any release: how many clients are updated, and Undo. */
 function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
   const { t, i18n } = useTranslation();
   const { id, configs, endedBy, endedMs, canPublish } = proposal;
   const [first] = configs;
   const entry = first && entryOf(first);
-  // Below feature level 4, an ended proposal keeps no texts.
+  // Below feature level 4, an ended proposal keeps no contents.
   const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
-  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isHurried(proposal) });
+  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isEmergencyPublished(proposal) });
   const facts = { user: endedBy || t('another user'), time: moment(endedMs, i18n.language) };
   const ordinary = useWasTimed(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
-        <strong>{isHurried(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
+        <strong>{isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
         {!entry && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
       {stands && release ? (

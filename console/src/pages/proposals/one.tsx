@@ -1,4 +1,4 @@
-// One proposal: the differences, who would get them, what others say, and the next step.
+// One proposal: the diffs, who would get them, what others say, and the next step.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
@@ -7,7 +7,7 @@ import { Link, useParams } from 'react-router';
 import { get } from '../../api';
 import { aiPath } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
-import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isHurried, successorOf } from '../../lib/proposals';
+import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isEmergencyPublished, successorOf } from '../../lib/proposals';
 import { markRead, useProposals } from '../../lib/waiting';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -15,7 +15,7 @@ import { Head } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { SHOWN_MAX } from '../../ui/release/preview';
 import { Change, Title, entryOf } from './change';
-import { Hurry, HurryRules } from './hurry';
+import { EmergencyPublish, EmergencyRules } from './emergency';
 import { Notes } from './notes';
 import { Revise } from './revise';
 import { Rules } from './rules';
@@ -40,13 +40,16 @@ export function ProposalPage() {
   );
 }
 
-/** The texts of one revision; `null` if there is a newer one. The server answers with the newest texts, so the revision is checked afterwards. */
+/**
+ * The contents of one revision; `null` if there is a newer one. The server answers with the newest contents, so the revision is
+ * checked afterwards.
+ */
 function useTexts({ id, phase, isOutdated, configs }: Proposal, revision: number, enabled: boolean) {
   const client = useQueryClient();
   const queryFn = async (): Promise<ProposedText[] | null> => {
     const texts = await get<ProposedText[]>(`${PROPOSALS}/texts`, { id });
     const now = await find(String(id));
-    // The server does not call an ended proposal outdated, but a new one is made on the present text, too.
+    // The server does not call an ended proposal outdated, but a new one is made on the present content, too.
     if (now?.revision === revision) return phase === 'open' ? texts : texts.map((one, at) => ({ ...one, isOutdated: one.liveMd5 !== configs[at]!.oldMd5 }));
     client.setQueryData(['proposals', String(id)], now);
     return null;
@@ -54,7 +57,7 @@ function useTexts({ id, phase, isOutdated, configs }: Proposal, revision: number
   return useQuery({ queryKey: ['proposal', id, revision, phase, isOutdated], queryFn, enabled, gcTime: 0 });
 }
 
-/** Stays with the revision that it was opened with. `onReadAgain` opens it anew. */
+/** Keeps the revision that it was opened with. `onReadAgain` reopens it. */
 function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () => Promise<void> }) {
   const { t } = useTranslation();
   const { user } = useSession();
@@ -66,7 +69,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const isChanged = isOpen && revision !== seen;
   const query = useTexts(proposal, revision, !rules && !isChanged);
   const texts = (!isChanged && query.data) || undefined;
-  const isPublished = phase === 'published' || isHurried(proposal);
+  const isPublished = phase === 'published' || isEmergencyPublished(proposal);
   const isOwnRejection = phase === 'rejected' && !isPublished && author === user;
   useEffect(() => {
     if (isOwnRejection) markRead(user, id);
@@ -90,8 +93,8 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
           </>
         }
       >
-        {rules && lacksApprovals && !isChanged && <HurryRules proposal={proposal} onReadAgain={onReadAgain} />}
-        {canRevise && lacksApprovals && <Hurry proposal={proposal} texts={texts} onReadAgain={onReadAgain} />}
+        {rules && lacksApprovals && !isChanged && <EmergencyRules proposal={proposal} onReadAgain={onReadAgain} />}
+        {canRevise && lacksApprovals && <EmergencyPublish proposal={proposal} texts={texts} onReadAgain={onReadAgain} />}
         {canRevise && (
           <button type="button" className={isOwnRejection || (isOpen && proposal.isOutdated) ? 'button main' : 'button'} onClick={() => setRevised({ proposal, texts })}>
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}
@@ -122,14 +125,14 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             </Loaded>
           )}
         </div>
-        <Side proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} isMistaken={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
+        <Side proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || texts !== undefined)} hasSyntaxError={texts?.some(one => one.syntaxError) ?? false} onReadAgain={onReadAgain} />
       </div>
       {revised && <Revise {...revised} onRevised={onReadAgain} onClose={() => setRevised(null)} />}
     </>
   );
 }
 
-/** Leads to the page where the change can be made anew. */
+/** Leads to the page where the change can be proposed again. */
 function Again({ name }: { name: Proposed }) {
   const { t } = useTranslation();
   const entry = entryOf(name);

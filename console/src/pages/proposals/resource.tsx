@@ -1,4 +1,4 @@
-// A proposed change of a prompt or a skill: labels, versions and attributes, and the differences of the contents.
+// A proposed change of a prompt or a skill: labels, versions and attributes, and the diffs of the contents.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -6,7 +6,7 @@ import type { AiName } from '../../lib/ai';
 import type { Proposal, ProposedText, Resource } from '../../lib/proposals';
 import { Loaded } from '../../ui/loaded';
 import { Attributes } from '../../ui/release/preview';
-import { Compared, Differences } from '../ai/differences';
+import { Compared, Diffs } from '../ai/diffs';
 import { type Texts, changesBetween, ofFiles, textsOfContent } from '../ai/texts';
 import { versionsAt } from './before';
 import { changedFacts, comparedVersions } from './facts';
@@ -51,7 +51,7 @@ function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
         </div>
       )}
       {before.isKnown && after.isKnown ? (
-        <Differences changes={changesBetween(before.texts, after.texts)} labels={[before.label, after.label]} />
+        <Diffs changes={changesBetween(before.texts, after.texts)} labels={[before.label, after.label]} />
       ) : (
         <p className="entry-part warn">{t('This diff cannot be shown here. Compare the versions on the page of the entry.')}</p>
       )}

@@ -1,11 +1,11 @@
-// Other texts for an open proposal, or a new one from one that has ended. Both begin with what others have published meanwhile.
+// New content for an open proposal, or a new one from one that has ended. Both begin with what others have published meanwhile.
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { choose, hasMarks } from '../../lib/merge';
 import { partsOf } from '../../lib/moments';
 import { part } from '../../lib/part';
-import { type Proposal, type ProposedText, isHurried, lastWords } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isEmergencyPublished, lastWords } from '../../lib/proposals';
 import { type Change, revise } from '../../lib/release';
 import { changesOf, renewed } from '../../lib/renewed';
 import type { Read } from '../../ui/editor';
@@ -14,7 +14,7 @@ import { Release } from '../../ui/release';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
-/** Texts that can be edited at once. */
+/** Maximum number of configs that can be edited in one dialog. */
 const EDITED_MAX = 20;
 
 /** `onRevised`: what the page shows is old. */
@@ -75,7 +75,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
         return Promise.resolve(STAY);
       }}
     >
-      {proposal.phase === 'rejected' && !isHurried(proposal) && (
+      {proposal.phase === 'rejected' && !isEmergencyPublished(proposal) && (
         <p>
           <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('another user') })}</strong> {lastWords(proposal)?.text}
         </p>

@@ -1,4 +1,4 @@
-// Beside the differences of a proposal: the decisions that this user can make, and what has happened to it.
+// Beside the diffs of a proposal: the decisions that this user can make, and what has happened to it.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -6,7 +6,7 @@ import { put } from '../../api';
 import { text } from '../../lib/form';
 import { ahead } from '../../lib/format';
 import { partsOf } from '../../lib/moments';
-import { PROPOSALS, type Proposal, canApprove, isHurried, lastWords } from '../../lib/proposals';
+import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, lastWords } from '../../lib/proposals';
 import { useRefresh, useSession } from '../../session';
 import { Field, FormDialog, Time } from '../../ui/parts';
 import { NamespaceName } from '../../ui/namespace';
@@ -22,8 +22,8 @@ interface Reading {
   proposal: Proposal;
   /** The revision that the page was opened with. Each decision is about this one. */
   seen: number;
-  /** Whether a text has a syntax error. */
-  isMistaken: boolean;
+  /** Whether content has a syntax error. */
+  hasSyntaxError: boolean;
   /** Opens the newest revision. */
   onReadAgain: () => Promise<void>;
 }
@@ -40,7 +40,7 @@ function isPossible(action: Action, proposal: Proposal, user: string | null): bo
   return phase === 'open' && possible[action];
 }
 
-/** `isShown`: the texts of that revision are on the page. */
+/** `isShown`: the contents of that revision are on the page. */
 export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
   const { t } = useTranslation();
   const { user } = useSession();
@@ -75,7 +75,7 @@ export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
   );
 }
 
-function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
+function Ask({ proposal, seen, hasSyntaxError, onReadAgain, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
   const { t, i18n } = useTranslation();
   const { user } = useSession();
   const refresh = useRefresh();
@@ -106,9 +106,9 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
   };
   const time = schedule && ahead(schedule.atMs, i18n.language);
   return (
-    <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (isMistaken && action !== 'withdraw')} onClose={onClose} onDo={decide}>
+    <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (hasSyntaxError && action !== 'withdraw')} onClose={onClose} onDo={decide}>
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
-      {isMistaken && action !== 'reject' && action !== 'withdraw' && (
+      {hasSyntaxError && action !== 'reject' && action !== 'withdraw' && (
         <p className="bad">
           {t('The content has a syntax error.')} {t('Applications may fail to parse it.')}
         </p>
@@ -180,7 +180,7 @@ function Events({ proposal }: { proposal: Proposal }) {
   const refresh = useRefresh();
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
   const by = (user: string) => ({ user: user || t('another user') });
-  const hurried = isHurried(proposal);
+  const hurried = isEmergencyPublished(proposal);
   const reason = phase === 'rejected' || hurried ? lastWords(proposal) : undefined;
   const published = useWasTimed(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
   const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically') };

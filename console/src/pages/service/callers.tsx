@@ -12,11 +12,11 @@ import { Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Cells } from '../../ui/parts';
 import { State } from '../../ui/state';
-import { SilentNodes } from '../clients/silent';
+import { UnreachableNodes } from '../clients/silent';
 
-/** So many configs of a caller are named. */
+/** Maximum number of configs of a caller that are named. */
 const CONFIGS_MAX = 4;
-/** So many instances have a line of their own; those that fail come first. */
+/** Maximum number of instances with a row of their own. Unhealthy ones come first. */
 const INSTANCES_MAX = 12;
 
 export function WhoCalls({ service, instances }: { service: ServiceName; instances: Instance[] }) {
@@ -26,7 +26,7 @@ export function WhoCalls({ service, instances }: { service: ServiceName; instanc
     <Loaded query={query}>
       {found => (
         <>
-          <SilentNodes ids={found.silent} />
+          <UnreachableNodes ids={found.silent} />
           <div className="columns flow">
             <section>
               <h2>

@@ -15,11 +15,11 @@ import { punct } from '../../lib/punctuation';
 import { reasonInWords } from '../../lib/reasons';
 import { useRights } from '../../session';
 import { EmergencyMark } from '../../ui/about';
-import { TakeBack } from '../../ui/back';
-import { ChangeDialog, useCanTakeBack } from '../../ui/change';
+import { RollBackDialog } from '../../ui/back';
+import { ChangeDialog, useCanRollBack } from '../../ui/change';
 import { Time } from '../../ui/parts';
 
-/** Changes are looked for so long before it began, ms. */
+/** How long before the failure a change is considered, ms. */
 const BEFORE_MS = 30 * 60_000;
 /** An application may notice a change before the server notices that it fails, ms. */
 const AFTER_MS = 1_000;
@@ -54,7 +54,7 @@ export function Cause({ service, sinceMs, read: remembered }: Failing) {
     retry: false,
   });
   const { row, config } = suspect ?? {};
-  const canTakeBack = useCanTakeBack(config);
+  const canRollBack = useCanRollBack(config);
   const way = useQuery({
     queryKey: ['way back from the cause', config, row?.atMs],
     queryFn: config ? () => wayBack(config, row?.atMs) : skipToken,
@@ -93,13 +93,13 @@ export function Cause({ service, sinceMs, read: remembered }: Failing) {
       <button type="button" className="button" onClick={() => setAsked('difference')}>
         {t('Show diff')}
       </button>
-      {canTakeBack && !isGuess && !isRolledBack && (
+      {canRollBack && !isGuess && !isRolledBack && (
         <button type="button" className="button" onClick={() => setAsked('back')}>
           {t('Roll back…')}
         </button>
       )}
       {asked === 'difference' && <ChangeDialog row={row} onClose={() => setAsked(null)} />}
-      {asked === 'back' && <TakeBack name={config} atMs={row.atMs} onClose={() => setAsked(null)} />}
+      {asked === 'back' && <RollBackDialog name={config} atMs={row.atMs} onClose={() => setAsked(null)} />}
     </div>
   );
 }

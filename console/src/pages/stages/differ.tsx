@@ -1,4 +1,4 @@
-// Choosing the keys that may differ. The server keeps them for each namespace.
+// Choosing the environment-specific keys. The server keeps them for each namespace.
 
 import { useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -10,7 +10,7 @@ import { useRights, useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { useNamespaceName } from '../../ui/namespace';
 
-/** The stages whose keys this user may choose, and how to do that in all of them. */
+/** The environments whose keys this user may choose, and how to do that in all of them. */
 function useChoice(stages: string[]): [writable: string[], set: (keys: string[], may: boolean) => Promise<void>] {
   const rights = useRights();
   const client = useQueryClient();
@@ -25,7 +25,7 @@ function useChoice(stages: string[]): [writable: string[], set: (keys: string[],
   return [writable, set];
 }
 
-/** One tick is for all stages: an address that is kept in production must not be overwritten in staging. */
+/** One tick is for all environments: an address that is kept in production must not be overwritten in staging. */
 export function MayDiffer({ name, stages }: { name: string; stages: string[] }) {
   const { t } = useTranslation();
   const settings = useNamespaceSettings();
@@ -35,7 +35,7 @@ export function MayDiffer({ name, stages }: { name: string; stages: string[] }) 
   /** What the box shows until the server has it. */
   const [wanted, setWanted] = useState<boolean | null>(null);
   const keeping = stages.filter(id => settings(id).mayDiffer.includes(name));
-  // Texts seldom come to the first stage.
+  // Configs are rarely promoted to the first environment.
   const counted = writable.length > 1 ? writable.filter(id => id !== stages[0]) : writable;
   const isKept = keeping.length > 0 && counted.every(id => keeping.includes(id));
   const change = (may: boolean): void => {
@@ -55,7 +55,7 @@ export function MayDiffer({ name, stages }: { name: string; stages: string[] }) 
   );
 }
 
-/** Offers to take over the keys that this browser has from an earlier console, until somebody decides. */
+/** Offers to import the keys that an earlier console stored in this browser, until the user decides. */
 export function KeysOfBrowser({ stages }: { stages: string[] }) {
   const { t } = useTranslation();
   const { cluster } = useSession();

@@ -1,21 +1,21 @@
-// What an opened row shows: the keys that differ, the ways to the next stages, and what publishing would change.
+// What an opened row shows: the keys that differ, the ways to the next environments, and what publishing would change.
 
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, Suspense, useEffect, useMemo, useRef } from 'react';
 import { useTranslation } from 'react-i18next';
-import { broughtText } from '../../lib/brought';
+import { promotedContent } from '../../lib/promoted';
 import { withReturnsMarked } from '../../lib/hidden';
 import { type Keys, formatOf } from '../../lib/keys';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
-import { type Row, canBring } from '../../lib/stages';
+import { type Row, canPromote } from '../../lib/stages';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { useNamespaceName } from '../../ui/namespace';
-import { bothOf } from './bring';
+import { bothOf } from './promote';
 import { ByKey } from './keys';
 
-const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Diff = part(() => import('../../ui/editor'), 'Diff');
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
 interface Props {
@@ -24,19 +24,19 @@ interface Props {
   /** The way that is chosen for the page. */
   from: string;
   to: string;
-  /** `null`: the texts are compared as a whole. */
+  /** `null`: the contents are compared as a whole. */
   keys: (Keys | null)[] | null;
   differing: string[];
-  onBring: (from: string, to: string) => void;
+  onPromote: (from: string, to: string) => void;
 }
 
-export function Inside({ row, stages, from, to, keys, differing, onBring }: Props) {
+export function Inside({ row, stages, from, to, keys, differing, onPromote }: Props) {
   const { t } = useTranslation();
   const place = useNamespaceName();
   const rights = useRights();
-  const isChosenWay = canBring(row, stages, from, to, rights);
-  // Texts go from a stage to the next one, unless the page has another way.
-  const next = stages.slice(1).flatMap((id, at) => (canBring(row, stages, stages[at]!, id, rights) && !(stages[at] === from && id === to) ? [{ from: stages[at]!, to: id }] : []));
+  const isChosenWay = canPromote(row, stages, from, to, rights);
+  // Configs are promoted to the next environment, unless the page selects another target.
+  const next = stages.slice(1).flatMap((id, at) => (canPromote(row, stages, stages[at]!, id, rights) && !(stages[at] === from && id === to) ? [{ from: stages[at]!, to: id }] : []));
   const ways = isChosenWay ? [{ from, to }, ...next] : next;
   const only = stages[row.cells.findIndex(Boolean)]!;
   return (
@@ -46,7 +46,7 @@ export function Inside({ row, stages, from, to, keys, differing, onBring }: Prop
         {ways.length > 0 && (
           <div className="row">
             {ways.map(way => (
-              <button key={`${way.from} ${way.to}`} type="button" className="button" onClick={() => onBring(way.from, way.to)}>
+              <button key={`${way.from} ${way.to}`} type="button" className="button" onClick={() => onPromote(way.from, way.to)}>
                 {t('Promote {{from}} to {{to}}…', { from: place(way.from), to: place(way.to) })}
               </button>
             ))}
@@ -58,7 +58,7 @@ export function Inside({ row, stages, from, to, keys, differing, onBring }: Prop
   );
 }
 
-/** What bringing a config would change. With the same namespace twice, its text there. */
+/** What promoting a config would change. With the same namespace twice, its content there. */
 function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
   const { t } = useTranslation();
   const place = useNamespaceName();
@@ -67,7 +67,7 @@ function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
   const { groupName, dataId, cells } = row;
   const query = useQuery({ queryKey: ['texts', groupName, dataId, from, to, cells.map(one => one?.md5)], queryFn: () => bothOf({ namespaceId: from, groupName, dataId }, to) });
   const { source, target } = query.data ?? {};
-  const after = useMemo(() => source && (broughtText(source, target ?? null, [...ofSource, ...ofTarget]).text ?? source.content), [source, target, ofSource, ofTarget]);
+  const after = useMemo(() => source && (promotedContent(source, target ?? null, [...ofSource, ...ofTarget]).text ?? source.content), [source, target, ofSource, ofTarget]);
   const type = formatOf(source?.type ?? null, dataId);
   const facts = { place: place(to), from: place(from) };
   return (
@@ -80,7 +80,7 @@ function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
             ) : after === target?.content ? (
               <p className="bar second">{t('{{place}} matches {{from}}, except for environment-specific keys.', facts)}</p>
             ) : (
-              <Difference before={withReturnsMarked(target?.content ?? '')} after={withReturnsMarked(after ?? '')} type={type} labels={[t('{{place}} now', facts), t('{{place}} after promotion from {{from}}', facts)]} />
+              <Diff before={withReturnsMarked(target?.content ?? '')} after={withReturnsMarked(after ?? '')} type={type} labels={[t('{{place}} now', facts), t('{{place}} after promotion from {{from}}', facts)]} />
             )}
           </InView>
         </Suspense>

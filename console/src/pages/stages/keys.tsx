@@ -1,21 +1,21 @@
-// The keys of one config that differ between the stages, with their values.
+// The keys of one config that differ between the environments, with their values.
 
 import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { revealed } from '../../lib/hidden';
 import { type Keys, formatOf, keysOf, plainKey } from '../../lib/keys';
-import { covered, coveredValue } from '../../lib/secrets';
+import { masked, maskedValue } from '../../lib/secrets';
 import type { Row } from '../../lib/stages';
-import { CoverBar } from '../../ui/covered';
+import { MaskBar } from '../../ui/masked';
 import { NamespaceName, useNamespaceName } from '../../ui/namespace';
 import { MayDiffer } from './differ';
 
-/** So many keys are listed. */
+/** Maximum number of keys that are listed. */
 const KEYS_MAX = 200;
 
 export const Letter = ({ number }: { number: number }) => <b className={`letter l${number}`}>{'ABCDEFGHIJKL'[number]}</b>;
 
-/** A key, which goes on in the next line only after a dot. */
+/** A key that wraps only after a dot. */
 export const Key = ({ name }: { name: string }) => (
   <code className="key">
     {revealed(name)
@@ -29,7 +29,7 @@ export const Key = ({ name }: { name: string }) => (
 interface Props {
   row: Row;
   stages: string[];
-  /** Of each stage; `null` where the config is missing. */
+  /** Of each environment; `null` where the config is missing. */
   keys: (Keys | null)[];
   differing: string[];
 }
@@ -38,23 +38,23 @@ export function ByKey({ row, stages, keys, differing }: Props) {
   const { t } = useTranslation();
   const place = useNamespaceName();
   const [isShown, show] = useState(false);
-  // Some passwords are known only by what stands beside them in the text.
+  // Some passwords are recognized only by their context.
   const coveredKeys = useMemo(
     () =>
       row.cells.map(cell => {
         const type = formatOf(cell?.type ?? null, row.dataId);
-        return keysOf(type, covered(cell?.content ?? '', type));
+        return keysOf(type, masked(cell?.content ?? '', type));
       }),
     [row],
   );
   const lines = differing.slice(0, KEYS_MAX).map(key => {
     const values = keys.map(one => one?.get(key));
-    const safe = values.map((value, at) => value && coveredValue(plainKey(key), coveredKeys[at]?.get(key) ?? value));
+    const safe = values.map((value, at) => value && maskedValue(plainKey(key), coveredKeys[at]?.get(key) ?? value));
     return { key, values, safe, isCovered: safe.some((one, at) => one !== values[at]) };
   });
   return (
     <div>
-      {lines.some(one => one.isCovered) && <CoverBar isShown={isShown} onChange={show} />}
+      {lines.some(one => one.isCovered) && <MaskBar isShown={isShown} onChange={show} />}
       <div className="scroll" tabIndex={0} role="group" aria-label={t('Keys that differ')}>
         <table className="keys">
           <thead>
@@ -79,7 +79,7 @@ export function ByKey({ row, stages, keys, differing }: Props) {
                 </td>
                 {values.map((value, at) => (
                   <td key={stages[at]} className={keys[at] ? 'mono' : 'mono no-phone'} data-column={place(stages[at]!)}>
-                    {/* Letters tell which of the covered values are the same. */}
+                    {/* Letters tell which of the masked values are the same. */}
                     {value !== undefined && isCovered && !isShown && <Letter number={[...new Set(values.filter(one => one !== undefined))].indexOf(value)} />}
                     {value !== undefined ? revealed(isShown ? value : safe[at]!) : keys[at] ? <span className="warn">{t('missing')}</span> : '–'}
                   </td>

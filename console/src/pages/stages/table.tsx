@@ -1,4 +1,4 @@
-// The table of configs by namespace. The same letter is the same text.
+// The table of configs by namespace. The same letter is the same content.
 
 import { useMemo } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -7,7 +7,7 @@ import { differingKeys, formatOf, keysOf, plainKey } from '../../lib/keys';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
 import { punct } from '../../lib/punctuation';
-import { type Row, canBring, nameOf } from '../../lib/stages';
+import { type Row, canPromote, nameOf } from '../../lib/stages';
 import { useRights } from '../../session';
 import { NamespaceName } from '../../ui/namespace';
 import { Time, useFilters } from '../../ui/parts';
@@ -22,14 +22,14 @@ interface Props {
   chosen: ReadonlyMap<string, Row>;
   onChoose: (rows: Row[], isChosen: boolean) => void;
   onChooseAll: (isChosen: boolean) => void;
-  onBring: (row: Row, from: string, to: string) => void;
+  onPromote: (row: Row, from: string, to: string) => void;
 }
 
 export function Table(props: Props) {
   const { rows, stages, from, to, chosen, onChooseAll } = props;
   const { t } = useTranslation();
   const rights = useRights();
-  const bringable = rows.filter(row => canBring(row, stages, from, to, rights));
+  const promotable = rows.filter(row => canPromote(row, stages, from, to, rights));
   return (
     <div className="scroll stage-table">
       <table className="by-stage">
@@ -37,7 +37,7 @@ export function Table(props: Props) {
         <thead>
           <tr>
             <td style={{ width: 1 }}>
-              {bringable.length > 0 && <input type="checkbox" checked={bringable.every(row => chosen.has(nameOf(row)))} onChange={event => onChooseAll(event.target.checked)} aria-label={t('Select all')} />}
+              {promotable.length > 0 && <input type="checkbox" checked={promotable.every(row => chosen.has(nameOf(row)))} onChange={event => onChooseAll(event.target.checked)} aria-label={t('Select all')} />}
             </td>
             <th scope="col">{t('Data ID')}</th>
             {stages.map(id => (
@@ -52,7 +52,7 @@ export function Table(props: Props) {
         </thead>
         <tbody>
           {rows.map(row => (
-            <OneConfig key={nameOf(row)} {...props} row={row} isBringable={bringable.includes(row)} />
+            <OneConfig key={nameOf(row)} {...props} row={row} isPromotable={promotable.includes(row)} />
           ))}
         </tbody>
       </table>
@@ -60,10 +60,10 @@ export function Table(props: Props) {
   );
 }
 
-/** So many keys are named in a row. */
+/** Maximum number of keys that are named in a row. */
 const NAMED = 3;
 
-function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBring }: Props & { row: Row; isBringable: boolean }) {
+function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPromote }: Props & { row: Row; isPromotable: boolean }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const settings = useNamespaceSettings();
@@ -72,7 +72,7 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
   const isShown = filter('show') === name;
   const texts = [...new Set(row.cells.flatMap(one => (one ? [one.md5] : [])))];
   const differs = texts.length > 1;
-  /** `null`: the texts are compared as a whole. */
+  /** `null`: the contents are compared as a whole. */
   const keys = useMemo(() => {
     if (!differs) return null;
     const all = row.cells.map(cell => (typeof cell?.content === 'string' ? keysOf(formatOf(cell.type, row.dataId), cell.content) : null));
@@ -85,7 +85,7 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
     <>
       <tr>
         <td style={{ width: 1 }}>
-          {isBringable && <input type="checkbox" checked={chosen.has(name)} onChange={event => onChoose([row], event.target.checked)} aria-label={t('Select {{name}}', { name })} />}
+          {isPromotable && <input type="checkbox" checked={chosen.has(name)} onChange={event => onChoose([row], event.target.checked)} aria-label={t('Select {{name}}', { name })} />}
         </td>
         <th scope="row">
           <button type="button" aria-expanded={isShown} onClick={() => setFilters({ show: isShown ? '' : name, page: filter('page') })}>
@@ -124,7 +124,7 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
       {isShown && (
         <tr className="inside">
           <td colSpan={stages.length + 3}>
-            <Inside row={row} stages={stages} from={from} to={to} keys={keys} differing={differing} onBring={(from, to) => onBring(row, from, to)} />
+            <Inside row={row} stages={stages} from={from} to={to} keys={keys} differing={differing} onPromote={(from, to) => onPromote(row, from, to)} />
           </td>
         </tr>
       )}

@@ -103,7 +103,7 @@ function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds
   );
 }
 
-/** Which configs and services a webhook is told of. */
+/** The filter for the configs and services of a webhook. */
 function Places({ hook }: { hook: Hook | null }) {
   const { t } = useTranslation();
   const { data: namespaces = [] } = useNamespaces();

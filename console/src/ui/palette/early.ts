@@ -9,7 +9,7 @@ export interface Early {
 
 export const NO_KEYS: Early = { text: '', isEntered: false };
 
-/** Stands in for the palette until it is there. */
+/** A placeholder while the palette loads. */
 export function EarlyKeys({ onKeys, onClose }: { onKeys: (change: (before: Early) => Early) => void; onClose: () => void }) {
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent): void => {

@@ -8,7 +8,7 @@ import { best, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
 import { useNamespaceName } from '../namespace';
 
-/** So many names of a kind are asked for; the best of them are shown. */
+/** Maximum number of names of a kind that are asked for; the best of them are shown. */
 const ASKED = 30;
 const CONTENTS = 4;
 /** A shorter text is in nearly every config. */
@@ -35,7 +35,7 @@ async function findServices(params: Params & { name: string }): Promise<NamedSer
   return [...pageItems, ...lostNamed(lost, params.name)];
 }
 
-/** `isRested`: nobody has typed for a while, so the texts of configs are searched, too. */
+/** `isRested`: typing has paused, so the content of configs is searched too. */
 export function useFinds(text: string, isRested: boolean): Finds {
   const rights = useRights();
   const { isAdministrator } = useSession();

@@ -8,7 +8,7 @@ import { namespacePath } from '../../lib/namespaces';
 import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/paths';
 import { inList, punct } from '../../lib/punctuation';
 import { recent } from '../../lib/recent';
-import { coveredLine } from '../../lib/secrets';
+import { maskedLine } from '../../lib/secrets';
 import { useProposals } from '../../lib/waiting';
 import { type Verb, beginsWords, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
@@ -36,7 +36,7 @@ export interface Group {
 }
 
 const SHOWN = 6;
-/** Of each kind, so many have an action of their own. */
+/** Maximum number of results of each kind that get an action. */
 const ACTIONS = 2;
 const ACTIONS_ASKED = 8;
 
@@ -151,7 +151,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
     { name: t('Namespaces'), items: namespaces.slice(0, SHOWN).map(one => ({ id: `namespace ${one.namespace}`, title: one.namespaceShowName, hint: one.namespace, to: namespacePath(one.namespace) })) },
     { name: t('Proposals'), items: proposals },
-    { name: t('Config content'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${coveredLine(one)}`, to: configPath(one) })) },
+    { name: t('Config content'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${maskedLine(one)}`, to: configPath(one) })) },
     { name: t('Users'), items: finds.users.slice(0, SHOWN).map(one => ({ id: `user ${one}`, title: one, hint: '', to: `/access/effective?user=${encodeURIComponent(one)}` })) },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {

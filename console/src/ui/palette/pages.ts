@@ -30,7 +30,7 @@ const WORDS: Record<string, string> = {
   '/activity?emergency=true': 'emergency emergencies 紧急',
   '/activity?kind=logins': 'logins failed 登录记录',
   '/namespaces': 'namespaces approval rules syntax check colour color 命名空间 审批规则 语法检查',
-  '/access': 'access users accounts reset password lock 用户 账号 重置密码',
+  '/access': 'access users grant accounts reset password lock 用户 授权 账号 重置密码',
   '/access/roles': 'roles permissions rights 角色 权限',
   '/access/tokens': 'api tokens keys 令牌',
   '/access/effective': 'effective permissions rights 有效权限',

@@ -1,4 +1,4 @@
-// After a release: how many clients have it, and the way back.
+// After a release: how many clients have it, and Undo.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -7,22 +7,22 @@ import { Link, useNavigate } from 'react-router';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { AI_GROUPS, aiKindName } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
-import { type Spread, nameOf, readersOf, spreadOf } from '../../lib/published';
+import { type Spread, nameOf, listenersOf, spreadOf } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
 import { type Change, type Made, NoWayBack, type Route, type Undone, inverse, stays, undo } from '../../lib/release';
 import { useRefresh } from '../../session';
 import { NamespaceName } from '../namespace';
 import { Cells, Dialog } from '../parts';
 import { Release } from '../release';
-import { useTell } from '../told';
-import { useVariantName } from '../variant';
+import { useNotify } from '../notice';
+import { useGrayScope } from '../grayscope';
 import { Overtaken } from './overtaken';
 import { SHOWN_MAX } from './preview';
 
-/** A config, or one of its variants. */
+/** A config, or one of its gray versions. */
 export type Target = ConfigName & { grayName?: string };
 
-/** The clients of so many configs are asked for. */
+/** The clients of this many configs are asked for. */
 const WATCHED_MAX = 20;
 /** Changes that the question before an undo lists. */
 const LISTED_MAX = 50;
@@ -31,13 +31,13 @@ const isComplete = ({ have, all, apart }: Spread): boolean => have + apart.count
 
 const some = (addresses: string[]): string => inList(addresses.slice(0, 3)) + (addresses.length > 3 ? ' …' : '');
 
-/** How far the texts have come, as a part of a paragraph. */
+/** How many clients are updated, as a part of a paragraph. */
 export function Arrival({ targets }: { targets: readonly Target[] }) {
   const { t } = useTranslation();
   const watched = targets.slice(0, WATCHED_MAX).map(one => ({ name: nameOf(one), grayName: one.grayName }));
   const { data } = useQuery({
     queryKey: ['arrival', watched],
-    queryFn: () => Promise.all(watched.map(async ({ name, grayName }) => spreadOf(await readersOf(name), grayName))),
+    queryFn: () => Promise.all(watched.map(async ({ name, grayName }) => spreadOf(await listenersOf(name), grayName))),
     // A client that is late after some seconds may stay so.
     refetchInterval: ({ state }) => (state.data?.every(isComplete) ? false : state.dataUpdateCount < 10 ? 1_000 : 5_000),
     gcTime: 0,
@@ -80,14 +80,14 @@ const isSameConfig = (one: ConfigName, other: ConfigName): boolean => one.namesp
 
 const isSameText = (one: Target, other: Target): boolean => isSameConfig(one, other) && (one.grayName ?? '') === (other.grayName ?? '');
 
-/** The trial that an undo starts again, unless its whole config comes back. */
-const trialIn = (changes: Step[]): Step | undefined =>
+/** The gray release that an undo starts again, unless its whole config comes back. */
+const grayReleaseIn = (changes: Step[]): Step | undefined =>
   changes.find(one => one.grayName === 'beta' && one.action === 'create' && changes.every(other => isSameConfig(one, other) && (other === one || other.action !== 'create')));
 
-/** Takes a release back: at once, or by the route that a rule leaves. `onUndone` tells it in place of the line above the page. */
+/** Reverts a release, immediately or by the route that a rule requires. `onUndone` replaces the notice above the page. */
 export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made; asks?: boolean; onUndone?: () => unknown; onClose: () => void }) {
   const { t } = useTranslation();
-  const tell = useTell();
+  const notify = useNotify();
   const go = useNavigate();
   /** What stays as it is, as far as the server has told. */
   const [staying, setStaying] = useState<Step[]>([]);
@@ -96,8 +96,8 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
   const told = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
     const left = [count > 0 && t('{{count}} configs were changed later and were not reverted.', { count }), changes.some(one => one.action === 'final') && t('Some changes cannot be reverted.')];
-    const trial = trialIn(changes) && t('The gray release is running again. Its clients stay on the gray version until you stop it.');
-    return [t('Reverted.'), trial, ...left].filter(Boolean).join(' ');
+    const grayRelease = grayReleaseIn(changes) && t('The gray release is running again. Its clients stay on the gray version until you stop it.');
+    return [t('Reverted.'), grayRelease, ...left].filter(Boolean).join(' ');
   };
   const send = async (route: Route): Promise<Undone> => {
     try {
@@ -110,9 +110,9 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
     }
   };
   const leadOn = async (undone: Undone): Promise<void> => {
-    const trial = trialIn(undone.changes);
-    if (trial) await go(`${configPath(trial)}/readers`);
-    tell({ text: told(undone) });
+    const grayRelease = grayReleaseIn(undone.changes);
+    if (grayRelease) await go(`${configPath(grayRelease)}/readers`);
+    notify({ text: told(undone) });
   };
   if (end) return <DeadEnd end={end} made={made.changes ?? []} onClose={onClose} />;
   return (
@@ -129,7 +129,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
   );
 }
 
-/** Nothing can be taken back: what is published instead, and the history, from where an earlier text can be rolled back to. */
+/** Nothing can be reverted: shows the current version, and links to the history for a rollback. */
 function DeadEnd({ end, made, onClose }: { end: NoWayBack; made: readonly Change[]; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
@@ -161,21 +161,21 @@ function DeadEnd({ end, made, onClose }: { end: NoWayBack; made: readonly Change
   );
 }
 
-/** Rows of the history among which the rule of a variant is looked for. */
+/** Rows of the history among which the rule of a gray version is looked for. */
 const ROWS_MAX = 100;
 
-/** Which clients get which text when a variant goes back. `all`: the whole undo. */
-function ForVariant({ step, all }: { step: Step; all: Step[] }) {
+/** Which clients get which version when a gray change is reverted. `all`: the whole undo. */
+function ForGray({ step, all }: { step: Step; all: Step[] }) {
   const { t } = useTranslation();
-  const variantName = useVariantName();
+  const grayScope = useGrayScope();
   const [name, grayName] = [nameOf(step), step.grayName!];
-  // A variant that has ended has its rule only in the history.
+  // A gray version that has ended has its rule only in the history.
   const { data } = useQuery({ queryKey: ['rules of variants', name], queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }), gcTime: 0 });
   const grayRule = data?.pageItems.find(row => row.grayName === grayName)?.grayRule;
-  const who = grayRule ? variantName({ grayName, grayRule }) : grayName;
+  const who = grayRule ? grayScope({ grayName, grayRule }) : grayName;
   if (step.action === 'remove') return t('The gray release stops, and {{who}} will return to the stable version.', { who });
-  const wasGivenToAll = all.some(one => isSameConfig(one, step) && !one.grayName && one.action === 'change');
-  return wasGivenToAll ? (
+  const wasReleasedToAll = all.some(one => isSameConfig(one, step) && !one.grayName && one.action === 'change');
+  return wasReleasedToAll ? (
     <span className="warn">{t('The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.', { who })}</span>
   ) : (
     t('The gray release restarts: {{who}} will get the gray version.', { who })
@@ -199,7 +199,7 @@ function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
         const [name, namespaceId, what] = lineOf(step);
         return (
           <li key={key}>
-            <strong>{name}</strong> (<NamespaceName id={namespaceId} />) {step.grayName && (step.action === 'create' || step.action === 'remove') ? <ForVariant step={step} all={all} /> : what}
+            <strong>{name}</strong> (<NamespaceName id={namespaceId} />) {step.grayName && (step.action === 'create' || step.action === 'remove') ? <ForGray step={step} all={all} /> : what}
           </li>
         );
       })}

@@ -1,11 +1,11 @@
-// What the rules allow a user to do with a release. Dry runs tell it, for any route.
+// What the rules allow a user to do with a release, determined by dry runs.
 
 import { Refusal } from '../../api';
 import type { ConfigRights } from '../../lib/published';
 import { type Route, needsApproval } from '../../lib/release';
 
 export interface Outlook<Answer> {
-  /** Dry runs do not tell how many must approve: `approvals` is 1 if any must. */
+  /** Dry runs do not say how many must approve: `approvals` is 1 if any must. */
   rights: ConfigRights;
   /** The answer to a dry run by the usual route: publishing, or else proposing. */
   dry?: Answer;
@@ -29,7 +29,7 @@ export async function lookAhead<Answer>(send: (route: Route) => Promise<Answer>,
   const write = canWrite && !(now.error instanceof Refusal && now.error.isForbidden);
   const isRuled = needsApproval(now.error);
   const [usual, emergency] = await Promise.all([write && !isRuled ? now : tryOut({ propose: true }), isRuled && tryOut({ emergencyReason: 'dry run' })]);
-  // Other failures are told by the real request, which can be repeated.
+  // Other failures are reported by the real request, which can be repeated.
   const obstacle = isFinal(usual.error) ? usual.error : undefined;
   return { rights: { write, approvals: Number(isRuled), emergency: emergency !== false && !needsApproval(emergency.error) }, dry: usual.dry, obstacle };
 }

@@ -13,7 +13,7 @@ import type { Change } from '../../lib/release';
 import { Failed } from '../loaded';
 import { NamespaceName } from '../namespace';
 
-const Difference = part(() => import('../editor'), 'Difference');
+const Diff = part(() => import('../editor'), 'Diff');
 
 interface Props {
   name: ConfigName;
@@ -44,7 +44,7 @@ export function Overtaken({ name, grayName, released, isShown, onLeave }: Props)
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
       {query.isSuccess && before !== after && (
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Published now')]} />
+          <Diff before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Published now')]} />
         </Suspense>
       )}
     </section>

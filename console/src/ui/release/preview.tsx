@@ -1,35 +1,35 @@
-// What a release changes: texts, attributes, syntax errors, and who does not get it.
+// What a release changes: contents, attributes, syntax errors, and who does not get it.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../../api';
 import { inOwnWords } from '../../i18n/server';
-import { type Mistake, check, syntaxOf } from '../../lib/checker';
+import { type SyntaxIssue, check, syntaxOf } from '../../lib/checker';
 import { plain } from '../../lib/ends';
 import { sentence, tidy } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { useIsRefused } from '../../lib/namespaces';
 import { part } from '../../lib/part';
-import { isUsualPriority, nameOf, variantsOf } from '../../lib/published';
+import { isUsualPriority, nameOf, grayVersionsOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
-import { type AttributeChange, type Change, changedAttributes, variantOf } from '../../lib/release';
+import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/release';
 import '../../styles/release.css';
 import { NamespaceName, useNamespaceName } from '../namespace';
-import { useVariantName } from '../variant';
+import { useGrayScope } from '../grayscope';
 
-const Difference = part(() => import('../editor'), 'Difference');
+const Diff = part(() => import('../editor'), 'Diff');
 
-/** Differences that are shown without a click. */
+/** Diffs that are shown without a click. */
 export const SHOWN_MAX = 5;
 /** Changes that are listed without a click. */
 const LISTED_MAX = 50;
 
 const typeOf = ({ before, after }: Change): string => String((after ?? before)?.attributes['type'] ?? 'text');
 
-/** The first syntax error of each text, in the order of the changes. */
-export async function mistakesOf(changes: readonly Change[]): Promise<(Mistake | null)[]> {
-  const found: (Mistake | null)[] = [];
+/** The first syntax error of each version, in the order of the changes. */
+export async function syntaxIssuesOf(changes: readonly Change[]): Promise<(SyntaxIssue | null)[]> {
+  const found: (SyntaxIssue | null)[] = [];
   for (const one of changes) {
     const syntax = syntaxOf(typeOf(one), one.dataId, Boolean(one.after?.attributes['encryptedDataKey']));
     found.push(one.after && (await check(syntax, plain(one.after.content))));
@@ -37,13 +37,13 @@ export async function mistakesOf(changes: readonly Change[]): Promise<(Mistake |
   return found;
 }
 
-export function MistakeText({ mistake }: { mistake: Mistake }) {
+export function SyntaxIssueText({ issue }: { issue: SyntaxIssue }) {
   const { t } = useTranslation();
-  const message = sentence(inOwnWords(mistake.message));
-  return mistake.line ? t('Line {{line}}: {{message}}', { line: mistake.line, message }) : message;
+  const message = sentence(inOwnWords(issue.message));
+  return issue.line ? t('Line {{line}}: {{message}}', { line: issue.line, message }) : message;
 }
 
-/** Whoever wrote a value, the reader sees all of its characters. A key for decrypting is only said to change. */
+/** Hidden characters in a value are revealed. An encrypted data key is only reported as changed. */
 export function Attributes({ changed: all }: { changed: readonly AttributeChange[] }) {
   const { t } = useTranslation();
   const names: Partial<Record<string, string>> = {
@@ -78,23 +78,23 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
   );
 }
 
-/** Clients that a new text for everyone does not reach. `ending`: variants that end with the same release. */
+/** Clients that a new stable version does not reach. `ending`: gray releases that the same release stops. */
 export function Apart({ name, ending = [] }: { name: ConfigName; ending?: (string | undefined)[] }) {
   const { t } = useTranslation();
-  const who = useVariantName();
-  const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => variantsOf(nameOf(name)), gcTime: 0 });
+  const who = useGrayScope();
+  const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => grayVersionsOf(nameOf(name)), gcTime: 0 });
   const staying = data.filter(one => !ending.includes(one.grayName));
   return staying.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: staying.map(who).join(punct('; ')) })}</p>;
 }
 
-export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]; mistakes?: (Mistake | null)[] }) {
+export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]; mistakes?: (SyntaxIssue | null)[] }) {
   const { t } = useTranslation();
   const [showsAll, setShowsAll] = useState(false);
   const isListed = (at: number): boolean => showsAll || at < LISTED_MAX || Boolean(mistakes[at]);
   const left = changes.filter((_, at) => !isListed(at)).length;
   return (
     <>
-      {changes.map((one, at) => isListed(at) && <One key={at} change={one} all={changes} mistake={mistakes[at]} isShown={at < SHOWN_MAX} />)}
+      {changes.map((one, at) => isListed(at) && <One key={at} change={one} all={changes} issue={mistakes[at]} isShown={at < SHOWN_MAX} />)}
       {left > 0 && (
         <p>
           <button type="button" className="button" onClick={() => setShowsAll(true)}>
@@ -106,17 +106,17 @@ export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]
   );
 }
 
-function One({ change, all, mistake, isShown }: { change: Change; all: readonly Change[]; mistake: Mistake | null | undefined; isShown: boolean }) {
+function One({ change, all, issue, isShown }: { change: Change; all: readonly Change[]; issue: SyntaxIssue | null | undefined; isShown: boolean }) {
   const { t } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope();
   const [shows, setShows] = useState(isShown);
   const { namespaceId, groupName, dataId, before, after } = change;
-  const variant = variantOf(change);
+  const gray = grayKeyOf(change);
   const isSame = before?.content === after?.content;
   const place = useNamespaceName()(namespaceId);
-  const isRefused = useIsRefused(change, Boolean(mistake) && !isSame);
+  const isRefused = useIsRefused(change, Boolean(issue) && !isSame);
   const siblings = shows ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId) : [];
-  // The heading says who gets a variant.
+  // The heading says who gets a gray version.
   const changed = changedAttributes(change).filter(one => one.live !== '' || !one.name.startsWith('gray'));
   return (
     <section className="release-change">
@@ -125,16 +125,16 @@ function One({ change, all, mistake, isShown }: { change: Change; all: readonly 
         <span className="second">
           <NamespaceName id={namespaceId} />{punct(', ')}{revealed(groupName)}
         </span>{' '}
-        {variant && <span className="tag gray">{t('Gray version for {{who}}', { who: who(variant) })}</span>}
+        {gray && <span className="tag gray">{t('Gray version for {{who}}', { who: who(gray) })}</span>}
       </h3>
-      {!after && <p className={variant ? 'second' : 'bad'}>{variant ? t('This gray release will be stopped.') : t('This config will be deleted.')}</p>}
+      {!after && <p className={gray ? 'second' : 'bad'}>{gray ? t('This gray release will be stopped.') : t('This config will be deleted.')}</p>}
       <Attributes changed={changed} />
-      {mistake && (
+      {issue && (
         <p className="bad" role="alert">
-          <MistakeText mistake={mistake} /> {isRefused ? t('{{place}} rejects configs with syntax errors. Fix the error first.', { place }) : t('Applications may fail to parse it.')}
+          <SyntaxIssueText issue={issue} /> {isRefused ? t('{{place}} rejects configs with syntax errors. Fix the error first.', { place }) : t('Applications may fail to parse it.')}
         </p>
       )}
-      {shows && after && !variant && <Apart name={change} ending={siblings.map(one => one.grayName)} />}
+      {shows && after && !gray && <Apart name={change} ending={siblings.map(one => one.grayName)} />}
       {isSame ? (
         <p className="second">{t('The content is unchanged.')}</p>
       ) : !shows ? (
@@ -144,10 +144,10 @@ function One({ change, all, mistake, isShown }: { change: Change; all: readonly 
           </button>
         </p>
       ) : (
-        // The end of a variant beside another change of its config would show the same lines twice.
-        (after || !variant || siblings.length === 1) && (
+        // The end of a gray version beside another change of its config would show the same lines twice.
+        (after || !gray || siblings.length === 1) && (
           <Suspense fallback={<div className="editor" />}>
-            <Difference before={withReturnsMarked(before?.content ?? '')} after={withReturnsMarked(after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('After')]} />
+            <Diff before={withReturnsMarked(before?.content ?? '')} after={withReturnsMarked(after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('After')]} />
           </Suspense>
         )
       )}

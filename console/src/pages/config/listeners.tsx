@@ -1,0 +1,193 @@
+// The listeners of a config, and which version each of them has.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { type ConfigName, put } from '../../api';
+import { applicationNamed } from '../../lib/processes';
+import { type Listener, type Listeners as Found, portOf, listenersOf } from '../../lib/published';
+import { punct } from '../../lib/punctuation';
+import { useRefresh } from '../../session';
+import { useAttempt } from '../../ui/attempt';
+import { Columns } from '../../ui/columns';
+import { Empty, Loaded } from '../../ui/loaded';
+import { Cells, Time } from '../../ui/parts';
+import { useNotify } from '../../ui/notice';
+import { useGrayScope } from '../../ui/grayscope';
+import { UnreachableNodes } from '../clients/silent';
+import type { Published } from '../config';
+import { Rollout } from './rollout';
+
+/** More clients are not asked for every second. */
+const MANY = 500;
+/** Clients send a message every five seconds. After this long without one, a client may be down, ms. */
+const SILENT_MS = 15_000;
+/** Up to this many listeners have a mark of their own. */
+const CELLS_MAX = 200;
+
+/** Clients that listen, on all nodes, and whether they have the newest content. */
+export function Listeners({ name, published }: { name: ConfigName; published: Published }) {
+  const { t } = useTranslation();
+  const query = useQuery({
+    queryKey: ['readers', name],
+    queryFn: () => listenersOf(name),
+    refetchInterval: ({ state }) => (state.data && state.data.current < state.data.listening && state.data.listening <= MANY ? 1_000 : 3_000),
+  });
+  return (
+    <Loaded
+      query={query}
+      empty={found =>
+        found.listening === 0 &&
+        published.grayVersions.length === 0 && <Empty title={t('No listeners')} about={t('Clients that fetch the config without listening are not listed.')} />
+      }
+    >
+      {found => <All name={name} published={published} found={found} atMs={query.dataUpdatedAt} />}
+    </Loaded>
+  );
+}
+
+/** `atMs`: when the clients were asked for. */
+function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Found; atMs: number }) {
+  const { t } = useTranslation();
+  const { listening, current, clients, silent } = found;
+  const counted = t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
+  const isGray = published.grayVersions.length > 0;
+  const late = clients.filter(one => !one.isCurrent);
+  const upToDate = clients.filter(one => one.isCurrent);
+  return (
+    <>
+      {published.grayVersions.map(one => (
+        <Rollout key={one.grayName} name={name} published={published} gray={one} found={found} />
+      ))}
+      {/* During a gray release, each version has its own count. A count over all of them would seem to contradict those. */}
+      {!isGray && (
+        <>
+          <div className="section">
+            <h2>{counted}</h2>
+          </div>
+          <Marks found={found} label={counted} />
+        </>
+      )}
+      <UnreachableNodes ids={silent} />
+      {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
+      {(late.length > 0 || isGray) && upToDate.length > 0 && (
+        <div className="section">
+          <h2>{late.length > 0 ? t('Up-to-date listeners') : t('Listeners')}</h2>
+        </div>
+      )}
+      {upToDate.length > 0 && (
+        <table>
+          <caption className="hidden">{t('Up-to-date listeners')}</caption>
+          <Columns names={[t('Client'), t('Version'), ['MD5', 'no-phone']]} />
+          <tbody>
+            {upToDate.map((one, at) => (
+              <tr key={one.id || `${one.ip} ${at}`}>
+                <Who one={one} />
+                <Has one={one} published={published} />
+                <td className="mono no-phone second">{one.md5 || '–'}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {clients.length < listening && (
+        <p className="pad second">{t('Showing {{shown}} of {{all}} listeners, outdated ones first.', { shown: clients.length, all: listening })}</p>
+      )}
+    </>
+  );
+}
+
+/** One mark for each client, always in the same place: it fills when the client has the content. */
+function Marks({ found: { clients, listening, current }, label }: { found: Found; label: string }) {
+  if (listening > CELLS_MAX || clients.length < listening) {
+    return (
+      <div className="bar">
+        <Cells fine={current} bad={listening - current} label={label} />
+      </div>
+    );
+  }
+  const sorted = [...clients].sort((one, other) => (`${one.ip} ${one.id}` < `${other.ip} ${other.id}` ? -1 : 1));
+  return (
+    <div className="bar">
+      <span className="cells big" role="img" aria-label={label}>
+        {sorted.map((one, at) => (
+          <i key={one.id || `${one.ip} ${at}`} className={one.isCurrent ? '' : 'w'} title={one.ip} />
+        ))}
+      </span>
+    </div>
+  );
+}
+
+function Who({ one }: { one: Listener }) {
+  const { t } = useTranslation();
+  // Several clients can have one address, and even one application. Their connections tell them apart.
+  const connection = one.id ? t('connected from port {{port}}', { port: portOf(one) }) : t('HTTP long polling');
+  const facts = [applicationNamed(one.app), one.agent, connection].filter(Boolean).join(punct(', '));
+  return (
+    <th scope="row" className="mono">
+      <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
+      <span className="under">{facts}</span>
+    </th>
+  );
+}
+
+function Has({ one, published }: { one: Listener; published: Published }) {
+  const { t } = useTranslation();
+  const who = useGrayScope();
+  const gray = published.grayVersions.find(each => each.grayName === one.variant);
+  const newest = gray ? t('Gray version for {{who}}', { who: who(gray) }) : published.grayVersions.length > 0 ? t('Stable version') : t('Latest');
+  return <td className={one.isCurrent ? 'second' : 'warn'}>{one.isCurrent ? newest : t('Outdated version')}</td>;
+}
+
+function Late({ name, published, late, count, atMs }: { name: ConfigName; published: Published; late: Listener[]; count: number; atMs: number }) {
+  const { t } = useTranslation();
+  const attempt = useAttempt();
+  const refresh = useRefresh();
+  const notify = useNotify();
+  const notifyAgain = async (): Promise<void> => {
+    const { count } = await put<{ count: number }>('v3/console/rnacos/configs/listeners', { ...name });
+    notify({ text: t('Notified {{count}} clients again.', { count }) });
+    await refresh();
+  };
+  return (
+    <>
+      <div className="section">
+        <h2>{t('{{count}} outdated listeners', { count })}</h2>
+        {published.canWrite && (
+          <div className="row">
+            <button type="button" className="button" onClick={() => void attempt(notifyAgain)}>
+              {t('Notify again')}
+            </button>
+          </div>
+        )}
+      </div>
+      <table>
+        <caption className="hidden">{t('Outdated listeners')}</caption>
+        <Columns names={[t('Client'), t('Version'), t('Reason')]} />
+        <tbody>
+          {late.map((one, at) => (
+            <tr key={one.id || `${one.ip} ${at}`}>
+              <Who one={one} />
+              <Has one={one} published={published} />
+              <td className="second">
+                <Why one={one} atMs={atMs} />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </>
+  );
+}
+
+function Why({ one, atMs }: { one: Listener; atMs: number }) {
+  const { t } = useTranslation();
+  if (one.heardMs && atMs - one.heardMs > SILENT_MS) {
+    return (
+      <>
+        {t('The client may be down. Last message:')} <Time ms={one.heardMs} />
+      </>
+    );
+  }
+  return one.id ? t('Notified, but has not fetched the new version.') : t('Polls every 30 seconds.');
+}

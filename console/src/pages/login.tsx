@@ -1,0 +1,128 @@
+// Before anything else: the login, and the first administrator.
+
+import { type FormEvent, type ReactNode, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Refusal, login, post } from '../api';
+import { speak } from '../i18n';
+import { useRefresh } from '../session';
+import { Dialog, Field } from '../ui/parts';
+import { NewPassword, newPasswordOf } from './access/password';
+import { Outcome, SilentCompany, Ways } from './company';
+import { text } from '../lib/form';
+
+type Work = (form: FormData) => Promise<unknown>;
+
+/** A form that leads into the console. */
+function Entrance({ action, onDo, children }: { action: string; onDo: Work; children: ReactNode }) {
+  const refresh = useRefresh();
+  const [state, setState] = useState({ busy: false, error: '' });
+  const submit = (event: FormEvent<HTMLFormElement>): void => {
+    event.preventDefault();
+    event.stopPropagation();
+    setState({ busy: true, error: '' });
+    onDo(new FormData(event.currentTarget))
+      .then(refresh)
+      .catch((error: unknown) => setState({ busy: false, error: error instanceof Error ? error.message : String(error) }));
+  };
+  return (
+    <form onSubmit={submit} className="stack">
+      {children}
+      {state.error && (
+        <p className="bad" role="alert">
+          {state.error}
+        </p>
+      )}
+      <button type="submit" className="button main" disabled={state.busy}>
+        {action}
+      </button>
+    </form>
+  );
+}
+
+function LoginLayout({ title, about, children }: { title: string; about?: string; children: ReactNode }) {
+  const { i18n } = useTranslation();
+  const isChinese = i18n.language === 'zh-CN';
+  return (
+    <div className="door">
+      <main>
+        <div className="row between">
+          <h1>{title}</h1>
+          <button type="button" className="button plain" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => speak(isChinese ? 'en' : 'zh-CN')}>
+            {isChinese ? 'English' : '中文'}
+          </button>
+        </div>
+        {about && <p className="second">{about}</p>}
+        {children}
+      </main>
+    </div>
+  );
+}
+
+function LoginForm({ user = '' }: { user?: string }) {
+  const { t } = useTranslation();
+  const logIn = async (form: FormData): Promise<void> => {
+    try {
+      await login(text(form, 'username'), form.get('password') as string);
+    } catch (error) {
+      throw error instanceof Refusal && error.needsLogin ? new Error(t('Incorrect username or password.')) : error;
+    }
+  };
+  return (
+    <Entrance action={t('Log in')} onDo={logIn}>
+      <Field name={t('User')}>
+        <input name="username" autoComplete="username" required autoFocus={user === ''} defaultValue={user} />
+      </Field>
+      <Field name={t('Password')}>
+        <input name="password" type="password" autoComplete="current-password" required autoFocus={user !== ''} />
+      </Field>
+    </Entrance>
+  );
+}
+
+export function Login() {
+  const { t } = useTranslation();
+  return (
+    <LoginLayout title={t('Log in to rnacos')}>
+      <SilentCompany />
+      <Outcome />
+      <Ways>
+        <LoginForm />
+      </Ways>
+    </LoginLayout>
+  );
+}
+
+/** Above the page, which stays as it is: the session has ended, and work continues after the login. */
+export function LoginAgain({ user }: { user: string | null }) {
+  const { t } = useTranslation();
+  return (
+    <Dialog title={t('Log in again')} open onClose={() => {}}>
+      <p className="second">{t('Your session has expired. Your input is kept.')}</p>
+      <Ways keepsPage>
+        <LoginForm user={user ?? ''} />
+      </Ways>
+    </Dialog>
+  );
+}
+
+export function Setup() {
+  const { t } = useTranslation();
+  const create = async (form: FormData): Promise<void> => {
+    const password = newPasswordOf(form);
+    const made = await post<{ username: string }>('v3/auth/user/admin', { setupCode: text(form, 'code'), password });
+    await login(made.username, password);
+  };
+  return (
+    <LoginLayout
+      title={t('Initial setup')}
+      about={t('Create the first administrator. The username is nacos.')}
+    >
+      <Entrance action={t('Create administrator')} onDo={create}>
+        <Field name={t('Setup code')} help={t('Every node prints this code in its log.')}>
+          <input name="code" className="mono" autoComplete="off" required autoFocus defaultValue={new URLSearchParams(location.hash.split('?')[1]).get('code') ?? ''} />
+        </Field>
+        <NewPassword name={t('Password')} isOwn />
+      </Entrance>
+    </LoginLayout>
+  );
+}

@@ -1,0 +1,168 @@
+// Publishes configs in another namespace, as one release. Keys that are environment-specific in either namespace keep their values: a
+// user who can only propose to production can still mark them in test.
+
+import { useQuery } from '@tanstack/react-query';
+import { useId, useMemo, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { type Config, type ConfigName, get } from '../../api';
+import { attributesOf } from '../../lib/attributes';
+import { type Promoted, promotedContent } from '../../lib/promoted';
+import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
+import { inList, punct } from '../../lib/punctuation';
+import { type Change, changeOf, changedAttributes } from '../../lib/release';
+import { nameOf } from '../../lib/stages';
+import { Loaded } from '../../ui/loaded';
+import { useNamespaceName } from '../../ui/namespace';
+import { Dialog } from '../../ui/parts';
+import { Release } from '../../ui/release';
+
+/** A config in its own namespace and in another; `null` where it does not exist. */
+export async function bothOf({ namespaceId, groupName, dataId }: ConfigName, to: string): Promise<{ source: Config | null; target: Config | null }> {
+  const read = (id: string) => get<Config | null>('v3/console/cs/config', { namespaceId: id, groupName, dataId });
+  const [source, target] = await Promise.all([read(namespaceId), read(to)]);
+  return { source, target };
+}
+
+interface Plan extends Promoted {
+  source: Config;
+  target: Config | null;
+}
+
+/** Maximum number of configs that are read concurrently. */
+const AT_ONCE = 10;
+
+/** Configs that were deleted meanwhile are left out. */
+async function plan(names: readonly ConfigName[], to: string, signal: AbortSignal, onRead: (count: number) => void): Promise<Plan[]> {
+  // Not those that the page knows: a colleague may just have added a key.
+  const settings = await readSettings();
+  const plans: Plan[] = [];
+  for (let at = 0; at < names.length; at += AT_ONCE) {
+    signal.throwIfAborted();
+    onRead(at);
+    for (const { source, target } of await Promise.all(names.slice(at, at + AT_ONCE).map(name => bothOf(name, to)))) {
+      if (source) plans.push({ source, target, ...promotedContent(source, target, [source.namespaceId, to].flatMap(id => settingsIn(settings, id).mayDiffer)) });
+    }
+  }
+  return plans;
+}
+
+/** Type and key belong to the content. The other attributes of an existing config stay, unless they are asked for. */
+function changeFor({ source, target, text }: Plan, to: string, withAttributes: boolean): Change {
+  const attributes = target && !withAttributes ? { type: source.type, encryptedDataKey: source.encryptedDataKey } : attributesOf(source);
+  return changeOf({ ...source, namespaceId: to }, target, text ?? source.content, attributes);
+}
+
+const changesSomething = (change: Change): boolean => change.before?.content !== change.after?.content || changedAttributes(change).length > 0;
+
+interface Props {
+  names: readonly ConfigName[];
+  to: string;
+  /** What exists in the target stays as it is. */
+  onlyNew?: boolean;
+  onDone?: () => unknown;
+  onClose: () => void;
+}
+
+export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) {
+  const { t } = useTranslation();
+  const place = useNamespaceName();
+  const id = useId();
+  const [read, setRead] = useState(0);
+  const [withAttributes, setWithAttributes] = useState(false);
+  const [isForced, setIsForced] = useState(false);
+  // What is published must be what was shown, so only a conflict reads the contents again.
+  const query = useQuery({ queryKey: ['bring', id], queryFn: ({ signal }) => plan(names, to, signal, setRead), staleTime: 'static', gcTime: 0 });
+  const plans = useMemo(() => query.data?.filter(one => !onlyNew || !one.target), [query.data, onlyNew]);
+  const [changes, hasOtherAttributes] = useMemo(() => {
+    const taken = (plans ?? []).filter(one => one.text !== null || isForced);
+    const differ = taken.some(one => changedAttributes(changeFor(one, to, true)).length > changedAttributes(changeFor(one, to, false)).length);
+    return [taken.map(one => changeFor(one, to, withAttributes)).filter(changesSomething), differ];
+  }, [plans, to, withAttributes, isForced]);
+  const from = inList([...new Set(names.map(one => place(one.namespaceId)))]);
+  const facts = { from, to: place(to), place: place(to), name: (changes[0] ?? names[0])?.dataId, count: changes.length || names.length };
+  const title = facts.count === 1 ? t('Promote {{name}} from {{from}} to {{to}}?', facts) : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
+  const stuck = plans?.filter(one => one.text === null) ?? [];
+  const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
+  const overwritesAll = changes.some(one => one.before && one.before.content !== one.after?.content) && plans?.every(one => one.kept.length === 0);
+  const notes = plans && (
+    <>
+      {overwritesAll && (
+        <p className="second">
+          {t('All values in {{to}} are overwritten. To keep a value such as a database address, mark its key as environment-specific.', facts)}{' '}
+          <Link className="in-text" to={namespacePath(to)}>
+            {t('Environment-specific keys')}
+          </Link>
+        </p>
+      )}
+      <Keys about={t('These environment-specific keys keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
+      <Keys about={t('These keys are environment-specific, but new configs get the values from {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
+      {stuck.length > 0 && (
+        <>
+          <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />
+          <label className="pick">
+            <input type="checkbox" checked={isForced} onChange={event => setIsForced(event.target.checked)} />
+            {t('Publish anyway, with the values from {{from}}', facts)}
+          </label>
+        </>
+      )}
+      {onlyNew && <Keys about={t('Skipped') + punct(': ')} keys={query.data!.filter(one => one.target).map(one => nameOf(one.source))} />}
+      {same > 0 && <p className="second">{t('{{count}} configs are unchanged and will be skipped.', { count: same })}</p>}
+      {hasOtherAttributes && (
+        <label className="pick">
+          <input type="checkbox" checked={withAttributes} onChange={event => setWithAttributes(event.target.checked)} />
+          {t('Also copy description, tags and application')}
+        </label>
+      )}
+    </>
+  );
+  if (changes.length === 0) {
+    return (
+      <Dialog title={title} open onClose={onClose} wide>
+        {!plans && names.length > AT_ONCE && !query.error && <p role="status">{t('Reading {{read}} of {{all}} configs…', { read, all: names.length })}</p>}
+        <Loaded query={query}>
+          {() => (
+            <div className="stack">
+              <p>{t('There is nothing to publish.')}</p>
+              {notes}
+            </div>
+          )}
+        </Loaded>
+        <div className="row end">
+          <button type="button" className="button" onClick={onClose}>
+            {plans ? t('Close') : t('Cancel')}
+          </button>
+        </div>
+      </Dialog>
+    );
+  }
+  return (
+    <Release
+      title={title}
+      action={t('Publish to {{place}}', facts)}
+      changes={changes}
+      asked={withAttributes}
+      reason={t('Promoted from {{from}}', facts)}
+      done={changes.length === 1 ? t('Promoted {{name}} to {{to}}.', facts) : t('Promoted {{count}} configs to {{place}}.', facts)}
+      onDone={onDone}
+      onConflict={() => query.refetch()}
+      onClose={onClose}
+    >
+      {notes}
+    </Release>
+  );
+}
+
+/** Maximum number of names that are listed. */
+const NAMED = 30;
+
+function Keys({ about, keys, isWarning }: { about: string; keys: string[]; isWarning?: boolean }) {
+  const { t } = useTranslation();
+  const all = [...new Set(keys)];
+  if (all.length === 0) return null;
+  return (
+    <p className={isWarning ? 'warn' : 'second'}>
+      {about} <code>{all.slice(0, NAMED).join(', ')}</code> {all.length > NAMED && t('and {{count}} more', { count: all.length - NAMED })}
+    </p>
+  );
+}

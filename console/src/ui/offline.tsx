@@ -1,0 +1,55 @@
+// Asks before machines are taken offline: for how long, and what happens to services that would be empty.
+
+import { useTranslation } from 'react-i18next';
+import type { MachineInstance } from '../api';
+import { named } from '../lib/instances';
+import { FormDialog } from './parts';
+import { TimeOut, secondsOf } from './timeout';
+
+interface Props {
+  /** Instances in service, of one machine or of several. */
+  working: MachineInstance[];
+  /** How long is proposed. */
+  seconds?: number;
+  onClose: () => void;
+  onDo: (some: MachineInstance[], seconds: number) => Promise<unknown>;
+}
+
+export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
+  const { t } = useTranslation();
+  const last = working.filter(one => one.healthy && one.others === 0);
+  return (
+    <FormDialog
+      title={t('Take {{count}} instances offline?', { count: working.length })}
+      action={t('Take offline')}
+      danger
+      onClose={onClose}
+      onDo={async form => {
+        const some = form.get('keep') === 'on' ? working.filter(one => !last.includes(one)) : working;
+        if (some.length === 0) throw new Error(t('Each of these is the last instance of its service. Uncheck the option to take them offline.'));
+        return onDo(some, secondsOf(form));
+      }}
+    >
+      <p>
+        {t('Machines:')} <code>{named(working.map(one => one.ip))}</code>
+      </p>
+      <TimeOut seconds={seconds} />
+      {last.length > 0 ? (
+        <>
+          <p className="bad">{t('These services would have no instances left:')}</p>
+          <ul className="bullets">
+            {[...new Set(last.map(one => one.serviceName))].map(name => (
+              <li key={name}>{name}</li>
+            ))}
+          </ul>
+          <label className="pick">
+            <input type="checkbox" name="keep" defaultChecked />
+            {t('Keep the last instance online')}
+          </label>
+        </>
+      ) : (
+        <p className="second">{t('Every service has other instances that will receive the traffic.')}</p>
+      )}
+    </FormDialog>
+  );
+}

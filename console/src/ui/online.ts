@@ -1,0 +1,28 @@
+// Brings instances online without a confirmation, and offers Undo.
+
+import { useTranslation } from 'react-i18next';
+import { type Placed, enable, named } from '../lib/instances';
+import { useRefresh } from '../session';
+import { useNotify } from './notice';
+
+/** Each instance is out until the same time as before. Those whose time is over stay in. */
+async function takeOfflineAgain(all: Placed[]): Promise<void> {
+  for (const untilMs of new Set(all.map(one => one.untilMs))) {
+    const seconds = untilMs ? Math.ceil((untilMs - Date.now()) / 1000) : 0;
+    if (!untilMs || seconds > 0) await enable(all.filter(one => one.untilMs === untilMs), false, seconds);
+  }
+}
+
+export function useBringOnline(): (all: Placed[]) => Promise<void> {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const notify = useNotify();
+  return async all => {
+    try {
+      await enable(all, true);
+      notify({ text: t('Brought online: {{machines}}', { machines: named(all.map(one => one.ip)) }), undo: () => takeOfflineAgain(all) });
+    } finally {
+      await refresh();
+    }
+  };
+}
