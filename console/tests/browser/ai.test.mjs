@@ -173,7 +173,7 @@ releasing('versions of a prompt are opened, compared, labelled, taken offline an
   assert.equal((await prompt('tone', { label: 'stable' })).version, '1.0.0');
   await page.getByRole('radio', { name: 'Version 1.0.0' }).click();
   await button(page, 'Delete version 1.0.0…').click();
-  await button(page, 'Edit labels…').click();
+  await button(page.getByRole('dialog'), 'Edit labels…').click();
   await page.getByLabel('Version of stable').selectOption({ label: 'Remove label' });
   await release(page, 'Save labels');
   await button(page, 'Delete version 1.0.0…').click();
