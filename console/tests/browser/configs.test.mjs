@@ -218,7 +218,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   assert.equal(await server.read('many-c'), 'many-c: old');
   await page.getByLabel('Select many-b, DEFAULT_GROUP, public').waitFor({ state: 'detached' });
   await go(page, 'configs/deleted');
-  await page.getByRole('heading', { name: 'Deleted configs' }).waitFor();
+  await page.getByRole('heading', { name: 'Deleted configs', level: 1 }).waitFor();
   await page.getByRole('link', { name: 'many-b' }).click();
   await page.getByRole('button', { name: /^Restore version from / }).click();
   await release(page, 'Restore');

@@ -210,7 +210,7 @@ test('a phone leads to deleted configs, and its menu closes for good', async () 
   assert.equal(await dialog.count(), 0);
   await fits(page, 'configs');
   await page.getByRole('link', { name: 'Deleted configs' }).click();
-  await page.getByRole('heading', { name: 'Deleted configs' }).waitFor();
+  await page.getByRole('heading', { name: 'Deleted configs', level: 1 }).waitFor();
   assert.deepEqual(wrong, []);
 });
 
