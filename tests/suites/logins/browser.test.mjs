@@ -8,7 +8,7 @@ import { PASSWORD, isAccessible, login, makeNode, openPage, shoot, startBrowser,
 import { AUDIENCE, People, SECRET, close, startProxy } from './provider.mjs';
 
 const CALLBACK = '/nacos/v3/auth/oidc/callback';
-const BUTTON = 'Log in with your company account';
+const BUTTON = 'Log in with SSO';
 
 const people = new People();
 const at = { nodes: [] };
