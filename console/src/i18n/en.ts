@@ -1,35 +1,33 @@
 import { configs } from './en/configs';
 import { pages } from './en/pages';
 
-/** English texts are their own keys; here and in `en/` is what one of a thing is called. */
+/** English strings are their own keys. This file and `en/` have the singular forms. */
 export const en: Record<string, string> = Object.fromEntries(
   Object.entries({
     ...configs,
     ...pages,
-    'All {{count}} configs have the same text on both sides.': 'The config has the same text on both sides.',
-    'All {{count}} nodes respond.': 'The node responds.',
-    'Nodes {{nodes}} are not responding.': 'Node {{nodes}} is not responding.',
-    'Nodes {{nodes}} may have stale data.': 'Node {{nodes}} may have stale data.',
-    'The disks of nodes {{nodes}} are almost full.': 'The disk of node {{nodes}} is almost full.',
-    'The clients of nodes {{nodes}} are missing because the nodes did not respond.': 'The clients of node {{nodes}} are missing because it did not respond.',
-    'Take {{count}} instances out?': 'Take 1 instance out?',
+    'All {{count}} configs have the same content on both sides.': 'The config has the same content on both sides.',
+    'All {{count}} nodes are reachable.': 'The node is reachable.',
+    'Clients of nodes {{nodes}} are not listed because the nodes did not respond.': 'Clients of node {{nodes}} are not listed because it did not respond.',
+    'Take {{count}} instances offline?': 'Take 1 instance offline?',
+    'These instances receive no traffic.': 'This instance receives no traffic.',
+    'The cluster tolerates {{count}} more node failures.': 'The cluster tolerates 1 more node failure.',
+    '{{count}} problems need attention': '1 problem needs attention',
     '{{count}} configs': '1 config',
     '{{count}} changes': '1 change',
-    '{{count}} configs and instances wait to be removed on the other side. Look at the other registry first.':
-      '1 config or instance waits to be removed on the other side. Look at the other registry first.',
-    'Remove {{count}} configs and instances?': 'Remove 1 config or instance?',
+    'Deletion of {{count}} configs and instances needs confirmation. Check the remote registry first.': 'Deletion of 1 config or instance needs confirmation. Check the remote registry first.',
+    'Delete {{count}} configs and instances?': 'Delete 1 config or instance?',
     '{{count}} items': '1 item',
-    '{{count}} removals follow if the next list lacks the same.': '1 removal follows if the next list lacks the same.',
-    '{{count}} clients subscribed to it at that time.': '1 client subscribed to it at that time.',
+    '{{count}} items will be deleted if still missing at the next sync.': '1 item will be deleted if still missing at the next sync.',
+    'It had {{count}} subscribers at the time.': 'It had 1 subscriber at the time.',
     '{{count}} processes': '1 process',
     '{{count}} entries': '1 entry',
     '{{count}} instances': '1 instance',
-    '{{count}} other instances take over the traffic. The instances stay registered and can be put back.':
-      'One other instance takes over the traffic. The instances stay registered and can be put back.',
+    '{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.': '1 other instance will receive the traffic. Offline instances stay registered, and you can bring them online again.',
     '{{error}}, {{count}} times': '{{error}}',
-    '{{count}} connected clients switch to other nodes.': '1 connected client switches to another node.',
+    '{{count}} connected clients will switch to other nodes.': '1 connected client will switch to another node.',
     '{{count}} services': '1 service',
     '{{count}} subscribers': '1 subscriber',
-    '{{count}} instances are taken out of service.': '1 instance is taken out of service.',
+    '{{count}} instances are offline.': '1 instance is offline.',
   }).map(([text, one]) => [`${text}_one`, one]),
 );

@@ -51,7 +51,7 @@ export const whole = (ms: number): string => (ms ? new Date(ms).toString() : '')
 
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
 
-/** A time that somebody has set: with its day and zone, since its readers may be elsewhere, and how far away it is. */
+/** A time that the user has set: with its day and zone, since its readers may be elsewhere, and how far away it is. */
 export function ahead(ms: number, language: string, now = new Date()): string {
   const at = new Date(ms);
   const east = -at.getTimezoneOffset();
@@ -69,7 +69,7 @@ export function ahead(ms: number, language: string, now = new Date()): string {
 export const tidy = (said: string): string =>
   said
     .replace(/`([^`]+|`)`/g, '“$1”')
-    .replace(/(?<=expected here, not |而不是 )[-.:,[\]{}]+$/, '“$&”')
+    .replace(/(?<=, found |而不是 )[-.:,[\]{}]+$/, '“$&”')
     .replace(/^[a-z](?=[a-z]*,? )(?<!^r(?=nacos))/, first => first.toUpperCase());
 
 /** The same as a whole sentence, so that another one can follow. */

@@ -12,7 +12,7 @@ export interface ServiceName {
 
 export type Change = Partial<Pick<Instance, 'weight' | 'metadata'>>;
 
-/** Everything else stays as it is now, also if somebody has just taken the instance out of traffic. */
+/** Other fields keep their current values, even if another user has just taken the instance offline. */
 export async function change(service: ServiceName, { ip, port, clusterName, ephemeral }: Instance, { weight, metadata }: Change): Promise<void> {
   await put('v3/admin/ns/instance/partial', { ...service, ip, port, clusterName, ephemeral, weight, metadata: metadata && JSON.stringify(metadata) });
 }
@@ -24,7 +24,7 @@ export type Placed = ServiceName & Instance;
 export async function enable(all: Placed[], enabled: boolean, seconds = 0): Promise<void> {
   const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({ namespaceId, groupName, serviceName, ip, port, clusterName }));
   const { count } = await put<{ count: number }>('v3/console/rnacos/instances', { enabled, instances: JSON.stringify(instances), seconds: seconds || undefined });
-  if (count < all.length) throw new Error(i18next.t('{{some}} of {{all}} were changed. The others are no longer registered.', { some: count, all: all.length }));
+  if (count < all.length) throw new Error(i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', { some: count, all: all.length }));
 }
 
 /** What names an instance among those of all services. */

@@ -3,12 +3,12 @@
 import i18next from 'i18next';
 
 export interface Reason {
-  /** What the author has written. In an emergency, it begins with why nobody could approve. */
+  /** The author's description. For an emergency publish, it begins with the reason for skipping approval. */
   words: string;
   isEmergency: boolean;
   proposedBy: string;
   approvedBy: string;
-  /** Id of the release that was taken back. */
+  /** Id of the release that was reverted. */
   undoes: string;
   syntax: { format: string; line: string; column: string } | null;
 }
@@ -33,7 +33,7 @@ export function reasonInWords(message = ''): string {
   const { words, isEmergency, proposedBy, approvedBy, undoes, syntax } = partsOfReason(message);
   const parts = [
     isEmergency ? i18next.t('Emergency: {{reason}}', { reason: words }) : words,
-    undoes && i18next.t('Release {{number}} undone', { number: undoes }),
+    undoes && i18next.t('Reverted release {{number}}', { number: undoes }),
     proposedBy && i18next.t('proposed by {{names}}', { names: proposedBy }),
     approvedBy && i18next.t('approved by {{names}}', { names: approvedBy }),
     syntax && i18next.t('syntax error in line {{line}}, column {{column}} ({{format}})', syntax),

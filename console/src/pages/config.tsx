@@ -3,24 +3,24 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
-import type { Config, ConfigName, Variant } from '../api';
+import type { Config, ConfigName, GrayVersion } from '../api';
 import { configPath } from '../lib/paths';
 import type { ConfigRights } from '../lib/published';
 import { changeOf } from '../lib/release';
 import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceName, useNamespaceName } from '../ui/namespace';
+import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespace';
 import { Head, Tabs, Time } from '../ui/parts';
 import { Release } from '../ui/release';
 import { Content } from './config/content';
 import { History } from './config/history';
 import { OpenProposals } from './config/proposed';
 import { useFollowsChanges, usePublished } from './config/published';
-import { Readers } from './config/readers';
+import { Listeners } from './config/listeners';
 
 export interface Published {
-  /** `null`: nobody has published it, or it was deleted. */
+  /** `null`: it was never published, or was deleted. */
   config: Config | null;
-  variants: Variant[];
+  grayVersions: GrayVersion[];
   /** Whether this user may change them. */
   canWrite: boolean;
   rights: ConfigRights;
@@ -57,16 +57,17 @@ export function ConfigPage() {
         label={t('This config')}
         tabs={[
           { to: path, name: t('Content') },
-          { to: `${path}/readers`, name: t('Who has it') },
+          { to: `${path}/readers`, name: t('Listeners') },
           { to: `${path}/history`, name: t('History') },
           { to: `${path}/details`, name: t('Details') },
         ]}
       />
+      <UnknownNamespace id={namespaceId} pathIn={other => configPath({ ...name, namespaceId: other })} />
       <OpenProposals name={name} />
       <Loaded query={query}>
         {published => {
           if (tab === 'history') return <History name={name} published={published} />;
-          if (tab === 'readers') return <Readers name={name} published={published} />;
+          if (tab === 'readers') return <Listeners name={name} published={published} />;
           if (tab === 'details') return <Details config={published.config} />;
           return <Content key={path} name={name} published={published} />;
         }}
@@ -76,12 +77,12 @@ export function ConfigPage() {
   );
 }
 
-function Delete({ name, published: { config, variants, rights }, onClose }: { name: ConfigName; published: Published; onClose: () => void }) {
+function Delete({ name, published: { config, grayVersions, rights }, onClose }: { name: ConfigName; published: Published; onClose: () => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
   const facts = { name: name.dataId, place: useNamespaceName()(name.namespaceId) };
-  // With its variants: nobody would find those later.
-  const changes = [config, ...variants].filter(one => one !== null).map(one => changeOf(name, one, null));
+  // Its gray versions are deleted too, because they could not be found later.
+  const changes = [config, ...grayVersions].filter(one => one !== null).map(one => changeOf(name, one, null));
   return (
     <Release
       title={t('Delete {{name}} in {{place}}?', facts)}
@@ -91,11 +92,11 @@ function Delete({ name, published: { config, variants, rights }, onClose }: { na
       isReady={changes.length > 0}
       allowed={rights}
       reason={t('Delete {{name}}', facts)}
-      done={t('{{name}} in {{place}} was deleted.', facts)}
+      done={t('Deleted {{name}} in {{place}}.', facts)}
       onDone={({ isProposed }) => !isProposed && go(`${configPath(name)}/history`)}
       onClose={onClose}
     >
-      <p className="second">{t('Applications that read it will find nothing. Its history stays, and brings it back.')}</p>
+      <p className="second">{t('Clients can no longer fetch this config. You can restore it from its history.')}</p>
     </Release>
   );
 }
@@ -110,7 +111,7 @@ function Details({ config }: { config: Config | null }) {
     [t('Description'), config.desc ?? '–'],
     ['MD5', <code key="md5">{config.md5}</code>],
     [t('Published by'), config.createUser ?? '–'],
-    [t('Changed'), <Time key="changed" ms={config.modifyTime} />],
+    [t('Last modified'), <Time key="changed" ms={config.modifyTime} />],
   ];
   const sample = `curl '${location.origin}/nacos/v3/client/cs/config?namespaceId=${encodeURIComponent(config.namespaceId)}&groupName=${encodeURIComponent(config.groupName)}&dataId=${encodeURIComponent(config.dataId)}'`;
   return (
@@ -123,7 +124,7 @@ function Details({ config }: { config: Config | null }) {
           </div>
         ))}
       </dl>
-      <h2>{t('Read it from a shell')}</h2>
+      <h2>{t('Fetch with curl')}</h2>
       <code style={{ overflowWrap: 'anywhere' }}>{sample}</code>
     </div>
   );

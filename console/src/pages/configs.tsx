@@ -1,17 +1,17 @@
-// All configs that a user may read: searching, and work on many at once.
+// All configs that a user may read: search and bulk operations.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link, useNavigate } from 'react-router';
+import { Link, Navigate, NavigationType, useLocation, useNavigate, useNavigationType } from 'react-router';
 import { type ConfigHit, type Page, get } from '../api';
 import { AI_GROUPS } from '../lib/ai';
 import { TYPES } from '../lib/checker';
 import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import type { Kind } from '../lib/rights';
-import { coveredLine } from '../lib/secrets';
-import { useReadable, useRights } from '../session';
+import { maskedLine } from '../lib/secrets';
+import { useNamespaces, useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
@@ -26,14 +26,22 @@ const SIZE = 50;
 
 export { configPath };
 
-export function NamespaceFilter({ kind }: { kind?: Kind }) {
+export function NamespaceFilter({ kind, onChoose }: { kind?: Kind; onChoose?: (id: string) => void }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const namespaces = useReadable(kind);
+  const nameOf = useNamespaceName();
+  const chosen = filter('namespaceId');
+  const choose = (namespaceId: string): void => {
+    onChoose?.(namespaceId);
+    setFilters({ namespaceId });
+  };
   return (
-    <select aria-label={t('Namespace')} value={filter('namespaceId')} onChange={event => setFilters({ namespaceId: event.target.value })}>
+    <select aria-label={t('Namespace')} value={chosen} onChange={event => choose(event.target.value)}>
       <option value="">{t('All namespaces')}</option>
       <NamespaceOptions of={namespaces} />
+      {/* Without it, a list that a link has filtered would claim to show all namespaces. */}
+      {chosen !== '' && !namespaces.some(one => one.namespace === chosen) && <option value={chosen}>{nameOf(chosen)}</option>}
     </select>
   );
 }
@@ -45,23 +53,50 @@ export function AiFilter() {
   return (
     <label className="pick second">
       <input type="checkbox" checked={filter('ai') !== ''} onChange={event => setFilters({ ai: event.target.checked ? '1' : '' })} />
-      {t('With those of AI entries')}
+      {t('Show AI registry configs')}
     </label>
   );
 }
 
-/** Looking for passwords reads the whole text, so it is not repeated for each tick in the list. */
-const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => coveredLine(hit), [hit])} part={part} />;
+/** Looking for passwords reads the whole content, so it is not repeated for each tick in the list. */
+const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => maskedLine(hit), [hit])} part={part} />;
 
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
+/** Opens with the namespace that was last selected here, unless the link has filters of its own. */
 export function Configs() {
+  const { search } = useLocation();
+  // Filters replace the address. Clearing the last one must not bring the namespace back.
+  const isOpened = useNavigationType() !== NavigationType.Replace && search === '';
+  const [last, remember] = useLastNamespace();
+  const { isPending } = useNamespaces();
+  const isReadable = useReadable('config').some(one => one.namespace === last);
+  if (isOpened && last !== '' && isPending) return null;
+  if (isOpened && isReadable) return <Navigate to={`?namespaceId=${encodeURIComponent(last)}`} replace />;
+  return <ConfigList onNamespace={remember} />;
+}
+
+function useLastNamespace(): [string, (id: string) => void] {
+  const { cluster, user } = useSession();
+  const key = `namespace:${cluster}:${user ?? ''}`;
+  const remember = (id: string): void => {
+    try {
+      localStorage.setItem(key, id);
+    } catch {
+      // The storage is full: the list opens with all namespaces next time.
+    }
+  };
+  return [localStorage.getItem(key) ?? '', remember];
+}
+
+function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const [asked, setAsked] = useState<Asked>(null);
   const attempt = useAttempt();
   const rights = useRights();
   const namespaces = useReadable('config');
+  const place = useNamespaceName();
   const canCreate = rights.any('w', 'config');
   const canImport = namespaces.some(one => rights.all('w', 'config', one.namespace));
   const params = {
@@ -83,7 +118,7 @@ export function Configs() {
   });
   const filters = ['name', 'content', 'group', 'tag', 'type', 'namespaceId'].filter(name => filter(name) !== '');
   const isFiltered = filters.length > 0;
-  // A selection goes over all pages of a search. Another search begins anew, so that no unseen config is deleted.
+  // A selection goes over all pages of a search. Another search begins again, so that no unseen config is deleted.
   const search = JSON.stringify([...filters, 'ai'].map(name => [name, filter(name)]));
   const [choice, setChoice] = useState<{ search: string; hits: ReadonlyMap<string, ConfigHit> }>({ search, hits: new Map() });
   const chosen = choice.search === search ? choice.hits : new Map<string, ConfigHit>();
@@ -98,6 +133,10 @@ export function Configs() {
     const { totalCount } = await get<Page<ConfigHit>>('v3/console/rnacos/configs', { pageNo: 1, pageSize: 1 });
     return exportConfigs(await allFound({}, totalCount));
   };
+  const clearFilters = (): void => {
+    onNamespace('');
+    setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' });
+  };
   const sort = (order: string, name: string) => (
     <button type="button" onClick={() => setFilters({ order })}>
       {name}
@@ -108,11 +147,11 @@ export function Configs() {
       <Head title={t('Configs')}>
         {namespaces.length > 1 && (
           <Link to="/configs/stages" className="button no-phone">
-            {t('All stages')}
+            {t('Compare namespaces')}
           </Link>
         )}
         <Link to="/configs/deleted" className="button">
-          {t('Deleted')}
+          {t('Deleted configs')}
         </Link>
         {query.data && query.data.totalCount > 0 && (
           <button type="button" className="button no-phone" onClick={() => void attempt(exportAll)}>
@@ -133,12 +172,12 @@ export function Configs() {
       </Head>
       <div className="bar row" role="search">
         <div className="search">
-          <SearchField name="name" label={t('Name, group or application')} />
+          <SearchField name="name" label={t('Data ID, group or application')} />
         </div>
         <div className="search">
-          <SearchField name="content" label={t('Text in the content')} />
+          <SearchField name="content" label={t('Search content')} />
         </div>
-        <NamespaceFilter kind="config" />
+        <NamespaceFilter kind="config" onChoose={onNamespace} />
         <select aria-label={t('Type')} value={filter('type')} onChange={event => setFilters({ type: event.target.value })}>
           <option value="">{t('All types')}</option>
           {TYPES.map(type => (
@@ -166,12 +205,17 @@ export function Configs() {
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={isFiltered ? t('No config matches') : t('No configs yet')}
-              about={isFiltered || !canCreate ? t('All configs that you may read were searched.') : t('Create one, or import a zip file from Nacos.')}
+              title={isFiltered ? t('No matching configs') : t('No configs yet')}
+              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) }) : isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import a zip file from Nacos.')}
             >
+              {params.namespaceId && filters.length > 1 && (
+                <button type="button" className="button main" onClick={() => setFilters({ namespaceId: '' })}>
+                  {t('Search all namespaces')}
+                </button>
+              )}
               {isFiltered ? (
-                <button type="button" className="button" onClick={() => setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' })}>
-                  {t('Remove all filters')}
+                <button type="button" className="button" onClick={clearFilters}>
+                  {t('Clear filters')}
                 </button>
               ) : (
                 canCreate && (
@@ -203,7 +247,7 @@ export function Configs() {
                       />
                     </th>
                     <th scope="col" aria-sort={params.order === 'name' ? 'ascending' : undefined}>
-                      {sort('name', t('Name'))}
+                      {sort('name', t('Data ID'))}
                     </th>
                     <th scope="col" className="no-phone">
                       {t('Group')}
@@ -215,7 +259,7 @@ export function Configs() {
                       {t('Description')}
                     </th>
                     <th scope="col" className="no-phone" aria-sort={params.order === 'changed' ? 'descending' : undefined}>
-                      {sort('changed', t('Changed'))}
+                      {sort('changed', t('Last modified'))}
                     </th>
                   </tr>
                 </thead>
@@ -230,7 +274,7 @@ export function Configs() {
                           aria-label={t('Select {{name}}', { name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}` })}
                         />
                       </td>
-                      <th scope="row" className="clip">
+                      <th scope="row" className="clip linked">
                         <Link to={configPath(hit)}>{hit.dataId}</Link>
                         {hit.line && (
                           <span className="under mono">
@@ -241,8 +285,8 @@ export function Configs() {
                           <NamespaceName id={hit.namespaceId} />{punct(', ')}{hit.groupName}
                         </span>
                       </th>
-                      <td className="no-phone nowrap">
-                        <button type="button" className="button" onClick={() => setFilters({ group: hit.groupName })}>
+                      <td className="no-phone nowrap second">
+                        <button type="button" title={t('Filter by this group')} onClick={() => setFilters({ group: hit.groupName })}>
                           {hit.groupName}
                         </button>
                       </td>
@@ -272,7 +316,7 @@ export function Configs() {
                 <strong>{t('{{count}} selected', { count: selected.length })}</strong>
                 {selected.length < found.totalCount && (
                   <button type="button" className="button plain" onClick={() => void attempt(async () => choose(await allFound(params, found.totalCount)))}>
-                    {t('Select all {{count}} that match', { count: found.totalCount })}
+                    {t('Select all {{count}} matches', { count: found.totalCount })}
                   </button>
                 )}
                 <button type="button" className="button plain" onClick={() => choose([])}>
@@ -284,7 +328,7 @@ export function Configs() {
                 </button>
                 {(canImport || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (
                   <button type="button" className="button" onClick={() => setAsked('copy')}>
-                    {t('Copy to namespace…')}
+                    {t('Clone…')}
                   </button>
                 )}
                 {canDelete && (
@@ -305,7 +349,7 @@ export function Configs() {
   );
 }
 
-/** So many characters before a match are shown: the end of a long line may be cut. */
+/** Characters that are shown before a match. The end of a long line may be cut. */
 const BEFORE = 16;
 
 function Marked({ text, part }: { text: string; part: string }) {
@@ -337,7 +381,7 @@ function NewConfig({ onClose }: { onClose: () => void }) {
       <Field name={t('Group')}>
         <input name="group" required defaultValue="DEFAULT_GROUP" pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
       </Field>
-      <Field name={t('Name')} help={t('What applications ask for, such as shop.yaml (data id).')}>
+      <Field name={t('Data ID')} help={t('The name that applications request, such as shop.yaml.')}>
         <input name="dataId" required autoFocus pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
       </Field>
       <Field name={t('Type')}>
@@ -364,11 +408,11 @@ function Delete({ chosen, onClose, onDone }: { chosen: ConfigHit[]; onClose: () 
       danger
       send={route => deleteConfigs(all, route)}
       reason={t('Delete {{count}} configs', { count })}
-      done={t('{{count}} configs were deleted. You can restore them under “Deleted”.', { count })}
+      done={t('Deleted {{count}} configs. You can restore them under “Deleted configs”.', { count })}
       onDone={onDone}
       onClose={onClose}
     >
-      <p className="second">{t('Applications that read them will find nothing. Their history stays: each can be brought back from there.')} {t('Their variants end, too.')}</p>
+      <p className="second">{t('Clients can no longer fetch these configs. You can restore each one from its history.')} {t('Their gray releases are also stopped.')}</p>
       <ul className="mono">
         {all.slice(0, 20).map(hit => (
           <li key={hit.id}>

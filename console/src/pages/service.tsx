@@ -2,16 +2,16 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import { type Instance, type Page, Refusal, get } from '../api';
+import { type Instance, type Page, Refusal, type ServiceHit, get } from '../api';
 import { withPort } from '../lib/address';
 import { type ServiceName, change, enable, idOf, named } from '../lib/instances';
 import { useRefresh, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
-import { CoveredValue } from '../ui/covered';
+import { MaskedValue } from '../ui/masked';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters } from '../ui/parts';
-import { NamespaceName } from '../ui/namespace';
+import { NamespaceName, UnknownNamespace } from '../ui/namespace';
 import { State } from '../ui/state';
 import { TimeOut, secondsOf } from '../ui/timeout';
 import { Noticed, WhoCalls } from './service/callers';
@@ -24,7 +24,7 @@ import { servicePath } from './services';
 
 const placeOf = (one: Instance): string => `${one.site ?? ''} ${one.clusterName}`;
 
-const takesTraffic = (one: Instance): boolean => one.healthy && one.enabled && one.weight > 0;
+const receivesTraffic = (one: Instance): boolean => one.healthy && one.enabled && one.weight > 0;
 
 const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): boolean => useRights().one('w', 'naming', namespaceId, groupName, serviceName);
 
@@ -56,19 +56,20 @@ export function ServicePage() {
             <Link to="/services">{t('Services')}</Link> / <NamespaceName id={namespaceId} /> / {groupName}
           </>
         }
-        about={all.length > 0 && t('{{some}} of {{all}} instances take traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
+        about={all.length > 0 && t('{{some}} of {{all}} instances receive traffic.', { some: all.filter(receivesTraffic).length, all: all.length })}
       />
       <DnsName service={service} saysOff={tab === 'settings'} />
       <Tabs
         label={t('This service')}
         tabs={[
           { to: path, name: t('Instances') },
-          { to: `${path}/callers`, name: t('Who calls whom') },
+          { to: `${path}/callers`, name: t('Dependencies') },
           { to: `${path}/subscribers`, name: t('Subscribers') },
           { to: `${path}/changes`, name: t('Changes') },
           { to: `${path}/settings`, name: t('Settings') },
         ]}
       />
+      <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
       {sinceMs !== undefined && <Cause service={service} sinceMs={sinceMs} />}
       {instances.data?.totalCount === 0 && <WhenLost service={service} />}
       {tab === 'callers' && <WhoCalls service={service} instances={all} />}
@@ -84,6 +85,12 @@ export function ServicePage() {
   );
 }
 
+function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, enabled: boolean): boolean {
+  const params = { namespaceId, name: serviceName, pageNo: 1, pageSize: 200 };
+  const { data } = useQuery({ queryKey: ['services', params], queryFn: () => get<Page<ServiceHit>>('v3/console/rnacos/services', params), enabled, retry: false });
+  return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
+}
+
 function Instances({ service, all }: { service: ServiceName; all: Instance[] }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
@@ -96,15 +103,18 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const holds = (one: Instance): boolean =>
     `${withPort(one)} ${Object.entries(one.metadata).map(([name, value]) => `${name}=${value}`).join(' ')}`.includes(typed.trim());
   const shown = all.filter(holds);
-  const weights = all.filter(takesTraffic).reduce((sum, one) => sum + one.weight, 0);
+  const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
-  const share = (one: Instance): string => `${takesTraffic(one) ? Math.max(1, Math.round((one.weight / weights) * 100)) : 0} %`;
-  // Instances of another registry stand apart, after those of this cluster.
+  const share = (one: Instance): string => `${receivesTraffic(one) ? Math.max(1, Math.round((one.weight / weights) * 100)) : 0} %`;
+  // Instances of a remote registry are listed separately, after those of this cluster.
   const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))].sort(([one], [other]) => (one < other ? -1 : 1));
   const id = (one: Instance): string => idOf(service, one);
   // By their ids: the list is read again while the dialog is open.
   const taken = new Set(taking?.map(id));
-  const staying = all.filter(one => takesTraffic(one) && !taken.has(id(one))).length;
+  const staying = all.filter(one => receivesTraffic(one) && !taken.has(id(one))).length;
+  // Below the protection threshold, callers get unhealthy instances too.
+  const isProtected = useIsProtected(service, taking !== null);
+  const isIdle = !all.some(one => taken.has(id(one)) && receivesTraffic(isProtected ? { ...one, healthy: true } : one));
   const selected = all.filter(one => chosen.has(id(one)));
   const toggle = (one: Instance): void => {
     const now = new Set(chosen);
@@ -120,12 +130,12 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       </div>
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
-        <Columns names={[[t('Select'), 'hidden'], t('Address'), t('State'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
+        <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
         {places.map(([place, { site, cluster }]) => {
           const own = shown.filter(one => placeOf(one) === place);
-          const some = own.filter(takesTraffic).length;
+          const some = own.filter(receivesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
-          const told = t('{{some}} of {{all}} take traffic', { some, all: own.length });
+          const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
           return (
             <tbody key={place}>
               <tr className="group">
@@ -153,7 +163,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                   <td className="no-phone second mono">
                     {Object.entries(one.metadata).map(([name, value]) => (
                       <span key={name} className="pair">
-                        <Colons text={name} dots />=<CoveredValue name={name} value={value} />
+                        <Colons text={name} dots />=<MaskedValue name={name} value={value} />
                       </span>
                     ))}
                   </td>
@@ -164,7 +174,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                           {t('Edit…')}
                         </button>{' '}
                         <button type="button" className="button" onClick={() => (one.enabled ? setTaking([one]) : void attempt(() => enable([{ ...one, ...service }], true).then(refresh)))}>
-                          {one.enabled ? t('Take out…') : t('Put back')}
+                          {one.enabled ? t('Take offline…') : t('Bring online')}
                         </button>
                       </>
                     )}
@@ -183,10 +193,10 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <strong>{t('{{count}} selected', { count: selected.length })}</strong>
             <span className="grow" />
             <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
-              {t('Put back')}
+              {t('Bring online')}
             </button>
             <button type="button" className="button danger" onClick={() => setTaking(selected)}>
-              {t('Take out…')}
+              {t('Take offline…')}
             </button>
           </>
         )}
@@ -194,8 +204,8 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       {edited && <EditInstance service={service} instance={edited} now={all.find(one => id(one) === id(edited)) ?? edited} onClose={() => setEdited(null)} />}
       {taking && (
         <FormDialog
-          title={t('Take {{count}} instances out?', { count: taking.length })}
-          action={t('Take out')}
+          title={t('Take {{count}} instances offline?', { count: taking.length })}
+          action={t('Take offline')}
           danger
           onClose={() => setTaking(null)}
           onDo={async form => {
@@ -208,14 +218,20 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <code>{named(taking.map(one => withPort(one)))}</code>
           </p>
           <TimeOut />
-          <p>
-            {staying === 0 ? (
-              <strong className="bad">{t('No instance remains: callers of this service will get an empty list.')}</strong>
-            ) : (
-              t('{{count}} other instances take over the traffic. The instances stay registered and can be put back.', { count: staying })
-            )}
-          </p>
-          <Noticed service={service} />
+          {isIdle ? (
+            <p>{t('These instances receive no traffic.', { count: taking.length })}</p>
+          ) : (
+            <>
+              <p>
+                {staying === 0 ? (
+                  <strong className="bad">{t('No instances will remain. Callers of this service will get an empty list.')}</strong>
+                ) : (
+                  t('{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.', { count: staying })
+                )}
+              </p>
+              <Noticed service={service} isCutOff={staying === 0} />
+            </>
+          )}
         </FormDialog>
       )}
     </>
@@ -238,11 +254,11 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
         await refresh();
       }}
     >
-      <Field name={t('Weight')} help={t('Share of the traffic. 0 means no traffic.')}>
+      <Field name={t('Weight')} help={t('Relative share of traffic. 0 means no traffic.')}>
         <input name="weight" type="number" min={0} max={10000} step="any" defaultValue={instance.weight} required />
       </Field>
       <MetadataField metadata={instance.metadata} />
-      <p className="help">{t('What the instance has registered itself can be changed, but not removed: a deleted line comes back with the registered value.')}</p>
+      <p className="help">{t('Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.')}</p>
     </FormDialog>
   );
 }

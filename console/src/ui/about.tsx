@@ -20,7 +20,7 @@ export const WhenCell = ({ ms }: { ms: number }) => (
 export function useWho(row: AuditRow): string {
   const { t } = useTranslation();
   if (!isByServer(row)) return row.user;
-  return row.action === 'proposal.publish' ? t('The server, at the given time') : t('The server');
+  return row.action === 'proposal.publish' ? t('Server (scheduled)') : t('Server');
 }
 
 /** Phones have no room for it, and name the user below the target. */
@@ -38,7 +38,7 @@ export function TargetName({ target: { name, path, isNamespace, isText } }: { ta
   return path ? <Link to={path}>{shown}</Link> : shown;
 }
 
-/** The target, and what is told below its name: where it is, and what else the row says. */
+/** The target, and below its name its location and the other details of the row. */
 export function useAbout(row: AuditRow): { target: Target; about: ReactNode[] } {
   const { t, i18n } = useTranslation();
   const target = targetOf(row);

@@ -9,7 +9,7 @@ type Work = () => Promise<unknown>;
 
 export const AttemptContext = createContext<(work: Work) => Promise<void>>(async work => void (await work()));
 
-/** Does the work, and has the frame of the page tell when it fails. */
+/** Runs the work. The frame of the page shows a failure. */
 export const useAttempt = () => useContext(AttemptContext);
 
 interface Failure {
@@ -39,7 +39,7 @@ export function Failure({ failure, attempt, forget }: { failure: Failure; attemp
   return (
     <div className="note bad above" role="alert">
       <p>
-        <strong>{t('That did not work.')}</strong> {failure.why}
+        <strong>{t('The operation failed.')}</strong> {failure.why}
       </p>
       <button type="button" className="button" onClick={() => void attempt(failure.work)}>
         {t('Try again')}

@@ -1,4 +1,4 @@
-// What has happened, newest first, with the difference that a change has made and the way back from it.
+// Events, newest first, with the diff and the rollback of each change.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -13,15 +13,15 @@ import { reasonInWords } from '../lib/reasons';
 import { PAGE_SIZE } from '../lib/versions';
 import { useSession } from '../session';
 import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout, useWho } from './about';
-import { TakeBack } from './back';
-import { ChangeDialog, useCanTakeBack } from './change';
+import { RollBackDialog } from './back';
+import { ChangeDialog, useCanRollBack } from './change';
 import { Columns } from './columns';
 import { NamespaceName } from './namespace';
 import { Colons } from './parts';
 
 type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 
-/** Of so many configs, the page says how many clients have the text. */
+/** Maximum number of configs for which the page shows how many clients are updated. */
 const COUNTED_MAX = 8;
 
 /** The newest publish of each config among these. A filter or the end of the period may hide a later one. */
@@ -45,7 +45,7 @@ export function Events({ all, caption, withEffect = false }: { all: Happening[];
     <>
       <table className="events">
         <caption className="hidden">{caption}</caption>
-        <Columns names={[t('When'), t('What'), [t('Who'), 'no-phone'], ...(withEffect ? [[t('Effect'), 'no-phone'] as [string, string]] : []), [t('Action'), 'hidden']]} />
+        <Columns names={[t('Time'), t('Target'), [t('User'), 'no-phone'], ...(withEffect ? [[t('Impact'), 'no-phone'] as [string, string]] : []), [t('Action'), 'hidden']]} />
         <tbody>
           {all.map(one =>
             one.act ? (
@@ -61,7 +61,7 @@ export function Events({ all, caption, withEffect = false }: { all: Happening[];
         </tbody>
       </table>
       {asked?.what === 'difference' && <ChangeDialog row={asked.row} onClose={() => setAsked(null)} />}
-      {asked?.what === 'back' && config && <TakeBack name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
+      {asked?.what === 'back' && config && <RollBackDialog name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
     </>
   );
 }
@@ -70,7 +70,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
   const { t } = useTranslation();
   const { target, about } = useAbout(row);
   const who = useWho(row);
-  const canTakeBack = useCanTakeBack(target.config);
+  const canRollBack = useCanRollBack(target.config);
   return (
     <tr>
       <WhenCell ms={row.atMs} />
@@ -88,17 +88,17 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
       <td className="n nowrap">
         {target.config && (
           <button type="button" className="button" onClick={() => onAsk('difference')}>
-            {t('Difference')}
+            {t('Show diff')}
           </button>
         )}
-        {canTakeBack && (
+        {canRollBack && (
           <button type="button" className="button" onClick={() => onAsk('back')}>
             {t('Roll back…')}
           </button>
         )}
         {target.versions && (
           <Link className="button" to={target.versions}>
-            {row.version ? t('Difference') : t('Versions')}
+            {row.version ? t('Show diff') : t('Versions')}
           </Link>
         )}
       </td>
@@ -106,7 +106,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
   );
 }
 
-/** Who has the text that was published at this moment; `null`: it is not the published one any more. */
+/** Who has the content that was published at this moment; `null`: it is not the published one any more. */
 async function arrivalOf(name: ConfigName, atMs: number): Promise<{ listening: number; current: number } | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: PAGE_SIZE });
   const last = pageItems.find(one => one.publishType !== 'gray');
@@ -125,12 +125,12 @@ function Reached({ name, atMs }: { name: ConfigName; atMs: number }) {
     retry: false,
   });
   if (!data || data.listening === 0) return null;
-  return <span className={data.current < data.listening ? 'warn' : undefined}>{t('{{current}} of {{all}} are up to date', { current: data.current, all: data.listening })}</span>;
+  return <span className={data.current < data.listening ? 'warn' : undefined}>{t('{{current}} of {{all}} listeners are up to date', { current: data.current, all: data.listening })}</span>;
 }
 
 function OfLogin({ login }: { login: Login }) {
   const { t } = useTranslation();
-  const events = { loggedIn: t('Logged in'), refused: t('Failed to log in'), lockedOut: t('Locked out') };
+  const events = { loggedIn: t('Logged in'), refused: t('Login failed'), lockedOut: t('Locked out') };
   return (
     <tr>
       <WhenCell ms={login.atMs} />
@@ -149,13 +149,13 @@ function OfLogin({ login }: { login: Login }) {
 function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: Silence; isBack: boolean; atMs: number }) {
   const { t } = useTranslation();
   const { node } = useSession();
-  const lost = silence.mayBeOlder ? t('Not responding to node {{node}}, perhaps since earlier', { node }) : t('Stopped responding to node {{node}}', { node });
+  const lost = silence.mayBeOlder ? t('Unreachable from node {{node}}, possibly since earlier', { node }) : t('Unreachable from node {{node}}', { node });
   return (
     <tr>
       <WhenCell ms={atMs} />
       <th scope="row">
         <Link to="/cluster">{t('Node {{id}}', { id: member.id })}</Link>
-        <span className={isBack ? 'under' : 'under bad'}>{isBack ? t('Responds again') : lost}</span>
+        <span className={isBack ? 'under' : 'under bad'}>{isBack ? t('Reachable again') : lost}</span>
       </th>
       <td className="no-phone second">–</td>
       <td className="no-phone" />
@@ -174,15 +174,15 @@ function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: num
           <Colons text={loss.name} dots />
         </Link>
         <span className={isBack ? 'under' : 'under bad'}>
-          {isBack ? t('Has an instance again') : t('Lost its last instance')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}
+          {isBack ? t('Instances recovered') : t('Lost all instances')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}
           {!isBack && loss.lastAddress && `${punct(', ')}${loss.lastAddress}`}
         </span>
       </th>
       <td className="no-phone second">–</td>
-      <td className={isBack || loss.subscribers === 0 ? 'no-phone second' : 'no-phone bad'}>{!isBack && loss.subscribers > 0 && t('{{count}} clients call it', { count: loss.subscribers })}</td>
+      <td className={isBack || loss.subscribers === 0 ? 'no-phone second' : 'no-phone bad'}>{!isBack && loss.subscribers > 0 && t('{{count}} callers', { count: loss.subscribers })}</td>
       <td className="n nowrap">
         <Link className="button" to={`${servicePath(loss.namespaceId, loss.groupName, loss.name)}/callers`}>
-          {t('Who calls it')}
+          {t('Show callers')}
         </Link>
       </td>
     </tr>

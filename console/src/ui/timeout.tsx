@@ -1,13 +1,13 @@
 import { useTranslation } from 'react-i18next';
 import { Field } from './parts';
 
-/** For how long instances are taken out of traffic; `seconds` is proposed. */
+/** How long instances stay offline; `seconds` is the default. */
 export function TimeOut({ seconds }: { seconds?: number }) {
   const { t } = useTranslation();
   return (
-    <Field name={t('For how long')}>
+    <Field name={t('Duration')}>
       <select name="seconds" defaultValue={seconds ?? ''}>
-        <option value="">{t('until they are put back')}</option>
+        <option value="">{t('Until brought online')}</option>
         <option value="1800">{t('30 minutes')}</option>
         <option value="3600">{t('1 hour')}</option>
         <option value="7200">{t('2 hours')}</option>

@@ -12,13 +12,13 @@ export function Warning() {
   const { pathname } = useLocation();
   const [warning, setWarning] = useState({ text: '', at: '' });
   useEffect(() => whenWarned(text => setWarning({ text, at: pathname })), [pathname]);
-  // On the next page it is over, also when somebody comes back.
+  // On the next page it is over, also when the user comes back.
   if (warning.text && warning.at !== pathname) setWarning({ text: '', at: '' });
   if (!warning.text || warning.at !== pathname) return null;
   return (
     <div className="note warn above" role="status">
       <p>
-        <strong>{t('Done, with a warning.')}</strong> {sentence(inOwnWords(warning.text))}
+        <strong>{t('Completed with a warning.')}</strong> {sentence(inOwnWords(warning.text))}
       </p>
       <button type="button" className="button plain" onClick={() => setWarning({ text: '', at: '' })}>
         {t('Close')}

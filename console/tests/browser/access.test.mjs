@@ -1,7 +1,7 @@
 // Users, what they may do, tokens, and whether applications need a login.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, go, login, openPage, setUp, shoot, visit } from './server.mjs';
+import { PASSWORD, confirm, go, isAccessible, login, openPage, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -18,8 +18,9 @@ test('rights are given, looked at, and obeyed', async () => {
   await at.server.publish('shop.yaml', 'a: 1');
   const { page, wrong } = await visit(at, 'access');
   await page.getByRole('button', { name: 'New user' }).click();
-  await page.getByLabel('Name').last().fill('ann');
-  await page.getByLabel('Password').fill(PASSWORD);
+  await page.getByRole('dialog').getByLabel('Username').fill('ann');
+  await page.getByRole('textbox', { name: 'Password' }).fill(PASSWORD);
+  await page.getByLabel('Later').check();
   await confirm(page, 'Create');
   await page.getByText('ann', { exact: true }).waitFor();
   await page.getByRole('link', { name: 'Roles' }).click();
@@ -30,6 +31,8 @@ test('rights are given, looked at, and obeyed', async () => {
   await confirm(page, 'Assign');
   await page.getByText('readers').waitFor();
   await page.getByRole('row', { name: /^readers/ }).getByRole('button', { name: 'Add a permission…' }).click();
+  assert.equal(await dialog.getByLabel('Namespace').inputValue(), '', 'no namespace is preselected');
+  await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('g');
   await confirm(page, 'Add permission');
   await page.getByText('*:g:*').waitFor();
@@ -45,20 +48,20 @@ test('rights are given, looked at, and obeyed', async () => {
   await ann.page.getByRole('link', { name: 'both.yaml' }).waitFor();
   assert.equal(await ann.page.getByRole('link', { name: 'shop.yaml' }).count(), 0);
   await ann.page.getByRole('link', { name: 'both.yaml' }).click();
-  await ann.page.getByText('You may read this config, but not change it.').waitFor();
+  await ann.page.getByText('You have read-only access to this config.').waitFor();
   await ann.page.getByLabel('Content of both.yaml').click();
   await ann.page.keyboard.type('x');
   assert.equal(await ann.page.getByText('xa: 1').count(), 0);
   assert.equal(await ann.page.getByRole('button', { name: 'Publish' }).count(), 0);
   await go(ann.page, 'cluster');
-  await ann.page.getByText('You cannot view this').first().waitFor();
+  await ann.page.getByText('Access denied').first().waitFor();
   assert.equal(await ann.page.getByText('Add a node').count(), 0);
   await shoot(ann.page, 'refused');
   for (const path of ['access', 'clients/limits', 'access/roles', 'webhooks', 'access/tokens', 'backups']) {
     await go(ann.page, path);
     await ann.page.reload();
-    await ann.page.getByText('You cannot view this').waitFor();
-    assert.deepEqual(await ann.page.locator('main .button').allInnerTexts(), ['Try now'], path);
+    await ann.page.getByText('Access denied').waitFor();
+    assert.deepEqual(await ann.page.locator('main .button').allInnerTexts(), ['Retry'], path);
   }
   assert.equal(await ann.page.getByRole('checkbox').count(), 0);
 
@@ -67,7 +70,7 @@ test('rights are given, looked at, and obeyed', async () => {
   await page.getByRole('row', { name: /^readers.*\*:g:\*/ }).waitFor();
   await shoot(page, 'roles');
   await page.getByRole('button', { name: 'Remove…' }).click();
-  await page.getByRole('dialog').getByText('Applications are not affected until logins are required.').waitFor();
+  await page.getByRole('dialog').getByText('Applications are not affected until client authentication is enabled.').waitFor();
   await confirm(page, 'Remove');
   await page.getByText('*:g:*').waitFor({ state: 'detached' });
   assert.deepEqual(await listed('permission', 'role'), []);
@@ -86,7 +89,7 @@ test('a user gets another password and is deleted', async () => {
   await at.server.ask('POST', '/v3/auth/user', { username: 'bob', password: PASSWORD });
   const { page, wrong } = await visit(at, 'access?username=bob');
   const row = page.getByRole('row').filter({ hasText: 'bob' });
-  await row.getByRole('button', { name: 'New password…' }).click();
+  await row.getByRole('button', { name: 'Reset password…' }).click();
   const field = page.getByRole('textbox', { name: 'Password' });
   await field.fill('password');
   await page.getByRole('button', { name: 'Change password' }).click();
@@ -97,7 +100,7 @@ test('a user gets another password and is deleted', async () => {
 
   await row.getByRole('button', { name: 'Delete…' }).click();
   await confirm(page, 'Delete bob');
-  await page.getByText('No user matches').waitFor();
+  await page.getByText('No matching users').waitFor();
   assert.ok(!(await listed('user', 'username')).includes('bob'));
   assert.deepEqual(wrong, []);
 });
@@ -110,9 +113,9 @@ test('people change their own password, and stay logged in', async () => {
   await page.getByRole('button', { name: 'Change your password…' }).click();
   await page.getByLabel('Current password').fill('not this one');
   await page.getByLabel('New password').fill('battery staple');
-  await page.getByLabel('Type it again').fill('battery staple');
+  await page.getByLabel('Confirm password').fill('battery staple');
   await page.getByRole('button', { name: 'Change password' }).click();
-  await page.getByText('The current password is wrong.').waitFor();
+  await page.getByText('The current password is incorrect.').waitFor();
   await page.getByLabel('Current password').fill(PASSWORD);
   await confirm(page, 'Change password');
   await page.reload();
@@ -123,14 +126,12 @@ test('people change their own password, and stay logged in', async () => {
 });
 
 test('a token is made, works, and is ended', async () => {
-  await at.server.ask('POST', '/v3/auth/user', { username: 'ci', password: PASSWORD });
-  await at.server.ask('POST', '/v3/auth/role', { username: 'ci', role: 'builds' });
-  await at.server.ask('POST', '/v3/auth/permission', { role: 'builds', resource: 'public:*:*', action: 'rw' });
   const { page, wrong } = await visit(at, 'access/tokens');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New token' }).click();
-  await dialog.getByLabel(/^Name/).fill('jenkins');
-  await dialog.getByLabel(/^Role/).fill('builds');
+  await dialog.getByRole('textbox', { name: /^Name/ }).fill('jenkins');
+  await dialog.getByLabel(/^Namespace/).selectOption('public');
+  await dialog.getByLabel('Access level').selectOption('rw');
   await dialog.getByLabel('Valid for (days)').fill('7');
   await dialog.getByRole('button', { name: 'Create token' }).click();
   const token = await page.getByRole('dialog', { name: 'Copy the token now' }).locator('code').innerText();
@@ -140,6 +141,8 @@ test('a token is made, works, and is ended', async () => {
   await confirm(page, 'Done');
   const asked = async () => (await at.server.call('GET', '/v3/console/cs/config/list', { pageNo: 1, pageSize: 1, namespaceId: 'public' }, { accessToken: token })).status;
   assert.equal(await asked(), 200);
+  assert.deepEqual(await listed('permission', 'role', 'resource', 'action'), ['public-write public:*:* rw']);
+  assert.ok(!(await listed('role', 'role')).includes('public-write'), 'the administrator does not keep the role');
   await page.getByRole('row').filter({ hasText: 'jenkins' }).getByRole('button', { name: 'Revoke…' }).click();
   await confirm(page, 'Revoke');
   await page.getByText('No tokens yet').waitFor();
@@ -155,17 +158,17 @@ test('logins are required of applications, and no longer', async () => {
   // The read above is on the list.
   await page.getByRole('row').filter({ hasText: '127.0.0.1' }).first().waitFor();
   await shoot(page, 'who-is-refused');
-  await page.getByRole('button', { name: 'Require logins…' }).click();
-  await dialog.getByRole('button', { name: 'Require logins' }).click();
+  await page.getByRole('button', { name: 'Enable authentication…' }).click();
+  await dialog.getByRole('button', { name: 'Enable authentication' }).click();
   await dialog.getByRole('alert').waitFor();
   assert.equal(await at.server.read('open.txt'), 'hello');
   await dialog.getByLabel('Also reject the clients on this list').check();
-  await confirm(page, 'Require logins');
-  await page.getByText('Applications must log in.').waitFor();
+  await confirm(page, 'Enable authentication');
+  await page.getByText('Client authentication is enabled.').waitFor();
   assert.notEqual(await at.server.read('open.txt'), 'hello');
-  await page.getByRole('button', { name: 'Stop requiring logins…' }).click();
-  await confirm(page, 'Stop requiring logins');
-  await page.getByText('Anyone who can reach this server can read and change configs without a login.').waitFor();
+  await page.getByRole('button', { name: 'Disable authentication…' }).click();
+  await confirm(page, 'Disable authentication');
+  await page.getByText('Anyone who can reach this server can read and change configs without logging in.').waitFor();
   assert.equal(await at.server.read('open.txt'), 'hello');
   assert.deepEqual(wrong, []);
 });
@@ -180,7 +183,7 @@ test('a role for several users: each of them is told', async () => {
   await dialog.getByRole('button', { name: 'Assign' }).click();
   const told = dialog.getByRole('alert').getByRole('listitem');
   await told.first().waitFor();
-  assert.deepEqual(await told.allInnerTexts(), ['carol: assigned', 'nobody-here: There is no user “nobody-here”.']);
+  assert.deepEqual(await told.allInnerTexts(), ['carol: assigned', 'nobody-here: User “nobody-here” does not exist.']);
   assert.ok((await listed('role', 'role', 'username')).includes('night carol'));
   assert.deepEqual(wrong, []);
 });
@@ -191,21 +194,45 @@ test('a role is created by its first permission, for a user', async () => {
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Add a permission', exact: true }).click();
   await dialog.getByLabel(/^Role/).fill('painters');
-  await dialog.getByLabel(/^First user with this role/).and(page.locator(':required')).fill('dora');
+  await dialog.getByLabel(/^First member of this role/).and(page.locator(':required')).fill('dora');
+  await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('no group of AI');
-  await dialog.getByLabel('Kind').selectOption('ai');
+  await dialog.getByLabel('Resource type').selectOption('ai');
   await shoot(page, 'new-role');
   await confirm(page, 'Add permission');
   await page.getByRole('row').filter({ hasText: 'painters' }).waitFor();
   assert.ok((await listed('role', 'role', 'username')).includes('painters dora'));
   assert.ok((await listed('permission', 'role', 'resource')).includes('painters *:*:ai/*'));
-  // A new user gets a role where the list shows that there is none.
   await go(page, 'access?username=emil');
-  await page.getByRole('button', { name: 'Assign a role…' }).click();
+  await page.getByRole('button', { name: 'Grant access…' }).click();
+  await dialog.getByLabel('By role').check();
   await dialog.getByLabel(/^Role/).fill('painters');
   await shoot(page, 'first-role');
-  await confirm(page, 'Assign');
+  await confirm(page, 'Grant access');
   await page.getByRole('row').filter({ hasText: 'emil' }).getByText('painters').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a colleague gets read access to one namespace in one dialog', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
+  // A role with the obvious name, which allows more.
+  await at.server.ask('POST', '/v3/auth/role', { role: 'prod-read', username: 'nacos' });
+  await at.server.ask('POST', '/v3/auth/permission', { role: 'prod-read', resource: '*:*:*', action: 'rw' });
+  await at.server.ask('POST', '/v3/auth/user', { username: 'gus', password: PASSWORD });
+  const { page, wrong } = await visit(at, 'access');
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'New user' }).click();
+  await dialog.getByLabel('Username').fill('fay');
+  await dialog.getByRole('textbox', { name: 'Password' }).fill(PASSWORD);
+  await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
+  await isAccessible(page);
+  await shoot(page, 'new-user');
+  await confirm(page, 'Create');
+  await page.getByRole('row', { name: /^gus/ }).getByRole('button', { name: 'Grant access…' }).click();
+  await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
+  await confirm(page, 'Grant access');
+  assert.deepEqual((await listed('role', 'username', 'role')).filter(one => /^(fay|gus) /.test(one)).sort(), ['fay prod-read-2', 'gus prod-read-2']);
+  assert.deepEqual((await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')), ['prod-read-2 prod:*:* r']);
   assert.deepEqual(wrong, []);
 });
 
@@ -223,7 +250,7 @@ test('the last administrator is not offered what the server refuses', async () =
 });
 
 test('a second administrator can be created', async () => {
-  await at.server.call('POST', '/nacos/v3/auth/user', { username: 'deputy', password: PASSWORD });
+  await at.server.ask('POST', '/v3/auth/user', { username: 'deputy', password: PASSWORD });
   const { page, wrong } = await visit(at, 'access/roles?role=ROLE_ADMIN');
   await page.getByRole('button', { name: 'Add a user…' }).click();
   const dialog = page.getByRole('dialog');
@@ -231,6 +258,5 @@ test('a second administrator can be created', async () => {
   await dialog.getByLabel('User').fill('deputy');
   await confirm(page, 'Assign');
   await page.getByRole('link', { name: 'deputy' }).waitFor();
-  await at.server.call('DELETE', '/nacos/v3/auth/role', { role: 'ROLE_ADMIN', username: 'deputy' });
   assert.deepEqual(wrong, []);
 });

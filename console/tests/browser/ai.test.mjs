@@ -18,7 +18,7 @@ const sees = (part, text) => until(`"${text}" is shown`, async () => (await part
 const putPrompt = (promptKey, version, template, more = {}) => at.server.ask('POST', `${AI}/prompt`, { promptKey, version, template, ...more });
 
 /** What programs get; `undefined`: nothing. */
-const prompt = (promptKey, more = {}) => at.server.ask('GET', '/v3/client/ai/prompt', { promptKey, ...more }).catch(error => assert.match(error.message, /no (version|prompt)/));
+const prompt = (promptKey, more = {}) => at.server.ask('GET', '/v3/client/ai/prompt', { promptKey, ...more }).catch(error => assert.match(error.message, /no version|not found/));
 
 const becomes = (name, version, template) =>
   until(`${name} ${version} is "${template}"`, async () => {
@@ -83,17 +83,17 @@ releasing('a prompt is corrected like a config, and the change can be taken back
   const { page, wrong } = await visit(at, 'ai/prompts?namespaceId=public&name=summ');
   await page.getByRole('link', { name: 'summary' }).click();
   await typeAtEnd(page, 'summary', ': {{text}}');
-  await page.getByLabel('Meaning of text').fill('What is summarized');
+  await page.getByLabel('Description of text').fill('What is summarized');
   await page.reload();
   await sees(page.getByLabel('Content of summary'), ': {{text}}');
-  assert.equal(await page.getByLabel('Meaning of text').inputValue(), 'What is summarized');
+  assert.equal(await page.getByLabel('Description of text').inputValue(), 'What is summarized');
   await shoot(page, 'ai-prompt');
   await review(page).click();
   const dialog = page.getByRole('dialog');
   await sees(dialog, 'What is summarized');
   assert.equal(await dialog.getByLabel('New version').inputValue(), '1.0.1');
   await dialog.getByLabel('New version').fill('1.0.0');
-  await sees(dialog, 'Choose a version above 1.0.0.');
+  await sees(dialog, 'Enter a version higher than 1.0.0.');
   await dialog.getByLabel('New version').fill('1.1.0');
   await shoot(page, 'ai-prompt-review');
   await isAccessible(page);
@@ -102,7 +102,7 @@ releasing('a prompt is corrected like a config, and the change can be taken back
   assert.deepEqual((await prompt('summary')).variables, [...JSON.parse(variables), { name: 'text', defaultValue: null, description: 'What is summarized' }]);
   const { description, bizTags } = await at.server.ask('GET', `${AI}/prompt/governance`, { promptKey: 'summary' });
   assert.deepEqual([description, bizTags], ['Short texts', ['news']]);
-  await page.getByText('Nothing has changed.').waitFor();
+  await page.getByText('No changes.').waitFor();
   await button(page, 'Undo').click();
   await release(page, 'Roll back to version 1.0.0');
   await becomes('summary', '1.1.1', 'Summarize in {{language}}');
@@ -116,17 +116,17 @@ test('a version that somebody else publishes meanwhile is put together with the 
   await typeAtEnd(page, 'greeting', '!');
   await putPrompt('greeting', '1.0.1', 'Hi\nand\nbye');
   await review(page).click();
-  await page.getByText('Version 1.0.1 by nacos is the latest now.').waitFor();
+  await page.getByText('nacos published version 1.0.1, which is now the latest.').waitFor();
   await sees(page.getByLabel('Content of greeting'), 'Hi\nand\nbye!');
   await review(page).click();
   // A number of one's own does not collide with that of the other.
   await page.getByRole('dialog').getByLabel('New version').fill('2.0.0');
   await putPrompt('greeting', '1.0.2', 'Hi\nand\nfarewell');
   await release(page, 'Publish to public');
-  await button(page, 'Take my lines').waitFor();
+  await button(page, 'Use my changes').waitFor();
   assert.equal((await prompt('greeting')).version, '1.0.2');
   assert.ok(await review(page).isDisabled());
-  await button(page, 'Take my lines').click();
+  await button(page, 'Use my changes').click();
   await review(page).click();
   await release(page, 'Publish to public');
   await becomes('greeting', '1.0.3', 'Hi\nand\nbye!');
@@ -144,7 +144,7 @@ releasing('a new prompt gets any name, and a deleted one comes back', async () =
   await review(page).click();
   await release(page, 'Publish to public');
   await becomes(name, '1.0.0', 'Be kind');
-  await page.getByText('Nothing has changed.').waitFor();
+  await page.getByText('No changes.').waitFor();
   await button(page, 'Delete…').click();
   await release(page, `Delete ${name}`, { isOwn: true });
   assert.equal(await prompt(name), undefined);
@@ -162,20 +162,20 @@ releasing('versions of a prompt are opened, compared, labelled, taken offline an
   await sees(page.locator('.cm-merge-b'), 'third');
   await shoot(page, 'ai-versions');
   await button(page, 'Take 1.10.0 offline…').click();
-  await sees(page.getByRole('dialog'), 'Programs that name no version get 1.9.0.');
+  await sees(page.getByRole('dialog'), '1.9.0 becomes the default version.');
   await release(page, 'Take 1.10.0 offline');
   await becomes('tone', '1.9.0', 'The second tone');
-  await button(page, 'Labels…').click();
+  await button(page, 'Edit labels…').click();
   await page.getByLabel('New label', { exact: true }).fill('stable');
   await page.getByLabel('Version of the new label').selectOption('1.0.0');
   await shoot(page, 'ai-labels');
-  await release(page, 'Set the labels');
+  await release(page, 'Save labels');
   assert.equal((await prompt('tone', { label: 'stable' })).version, '1.0.0');
   await page.getByRole('radio', { name: 'Version 1.0.0' }).click();
   await button(page, 'Delete version 1.0.0…').click();
-  await button(page, 'Change the labels…').click();
-  await page.getByLabel('Version of stable').selectOption({ label: 'Remove the label' });
-  await release(page, 'Set the labels');
+  await button(page.getByRole('dialog'), 'Edit labels…').click();
+  await page.getByLabel('Version of stable').selectOption({ label: 'Remove label' });
+  await release(page, 'Save labels');
   await button(page, 'Delete version 1.0.0…').click();
   await release(page, 'Delete version 1.0.0');
   assert.equal(await prompt('tone', { version: '1.0.0' }), undefined);
@@ -200,7 +200,7 @@ test('a draft on the server is told, and does not stand in the way', async () =>
   await putPrompt('advice', '1.0.0', 'Old');
   await at.server.ask('POST', `${AI}/prompt/draft`, { promptKey: 'advice', template: 'Unfinished' });
   const { page, wrong } = await visit(at, 'ai/prompts/public/advice');
-  await page.getByText('Version 1.0.1 is a draft on the server.').waitFor();
+  await page.getByText('Version 1.0.1 is a draft on the server').waitFor();
   await typeAtEnd(page, 'advice', 'er');
   await review(page).click();
   await sees(page.getByRole('dialog'), 'This deletes the draft 1.0.1 on the server.');
@@ -219,7 +219,7 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   await page.getByRole('row', { name: /city string, required Name of the city/ }).waitFor();
   await page.getByRole('row', { name: /https:\/\/gateway\.example:443\/mcp/ }).waitFor();
   await shoot(page, 'ai-server');
-  await page.getByText('The whole specification as JSON').click();
+  await page.getByText('Full specification as JSON').click();
   await sees(all, 'defaultCredential');
   assert.doesNotMatch(await all.innerText(), /hush/);
   await tab(page, 'Versions').click();
@@ -234,9 +234,9 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   assert.equal(await served(), '1.0.0*');
   await releaseAtOnce(page, 'Undo');
   await until('the version is back', async () => (await served()) === '1.0.0*,1.1.0');
-  await button(page, 'Switch off…').click();
-  await release(page, 'Switch off');
-  await page.getByText('It is switched off.').waitFor();
+  await button(page, 'Disable…').click();
+  await release(page, 'Disable');
+  await page.getByText('This entry is disabled.').waitFor();
   await putServer('other', '1.0.0', []);
   await tab(page, 'Activity').click();
   await page.getByRole('row', { name: /weather/ }).first().waitFor();
@@ -285,15 +285,15 @@ releasing('a skill shows its scripts, and an upload shows which files change bef
   };
   await button(page, 'Upload a new version…').click();
   await choose({ ...zipOf({}), buffer: Buffer.from('no zip file') });
-  await sees(dialog, 'This file cannot be read as a zip file.');
+  await sees(dialog, 'This file is not a valid zip file.');
   await choose(zipOf({ 'SKILL.md': main('another', '') }));
-  await sees(dialog, 'This file has the skill another, not tidy-up.');
+  await sees(dialog, 'This file contains the skill another, not tidy-up.');
   await choose({ ...zipOf({}), buffer: readFileSync(await saved.path()) });
   await page.getByText('Version 1.0.0 has the same files.').waitFor();
   await button(page, 'Cancel').click();
   await button(page, 'Upload a new version…').click();
   await choose(zipOf({ 'x/SKILL.md': main('tidy-up', `Sort files by type. ${MARKUP}`), 'x/scripts/tidy.sh': 'ls -a\n', 'x/logo.png': Buffer.from([255, 0, 1]) }));
-  await dialog.getByText('This file is not text,').waitFor();
+  await dialog.getByText('This file is binary or too large').waitFor();
   assert.deepEqual(await dialog.locator('.entry-differences summary').allInnerTexts(), ['logo.png added', 'scripts/tidy.sh changed']);
   await shoot(page, 'ai-upload');
   await release(page, 'Publish 1.0.1');
@@ -314,15 +314,15 @@ test('a new skill keeps the version in its files, is switched off and on, and co
   await release(page, 'Publish 2.1.0');
   await page.getByRole('heading', { name: 'fresh', level: 1 }).waitFor();
   await page.getByText('Version 2.1.0 is online.').waitFor();
-  await button(page, 'Switch off…').click();
-  await release(page, 'Switch off');
+  await button(page, 'Disable…').click();
+  await release(page, 'Disable');
   assert.equal((await stored()).enable, false);
-  await page.getByText('fresh is switched off.').waitFor();
+  await page.getByText('Disabled fresh.').waitFor();
   await button(page, 'Undo').click();
-  await release(page, 'Switch on');
+  await release(page, 'Enable');
   await button(page, 'Delete…').click();
   await release(page, 'Delete fresh');
-  await page.getByText('fresh is deleted.').waitFor();
+  await page.getByText('Deleted fresh.').waitFor();
   await button(page, 'Undo').click();
   await release(page, 'Publish 2.1.0');
   const { enable, labels } = await stored();
@@ -330,26 +330,44 @@ test('a new skill keeps the version in its files, is switched off and on, and co
   assert.deepEqual(wrong, []);
 });
 
+releasing('an MCP server is published from its URL', async () => {
+  const { page, wrong } = await visit(at, 'ai/mcp');
+  const dialog = page.getByRole('dialog');
+  await button(page, 'New MCP server').click();
+  await dialog.getByLabel('Name', { exact: true }).fill('tickets');
+  await dialog.getByLabel('URL').fill('ftp://127.0.0.1/mcp');
+  await button(page, 'Continue').click();
+  await sees(dialog, 'Enter an http or https URL');
+  await dialog.getByLabel('URL').fill('https://127.0.0.1:8443/api/mcp');
+  await isAccessible(page);
+  await button(page, 'Continue').click();
+  await release(page, 'Publish 1.0.0', { isOwn: true });
+  await page.getByText('https://127.0.0.1:8443/api/mcp').waitFor();
+  const { version, protocol } = await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'tickets' });
+  assert.deepEqual([version, protocol], ['1.0.0', 'mcp-streamable']);
+  assert.deepEqual(wrong, []);
+});
+
 test('the draft of an MCP server is published, labelled, and taken offline at a later time', async () => {
   await putServer('maps', '1.0.0', [FORECAST], { createDraft: true });
   const { page, wrong } = await visit(at, 'ai/mcp/public/maps');
   await page.getByRole('heading', { name: 'forecast' }).waitFor();
-  await page.getByRole('link', { name: 'Show the versions' }).click();
+  await page.getByRole('link', { name: 'Show versions' }).click();
   await button(page, 'Publish 1.0.0…').click();
   await release(page, 'Publish 1.0.0');
-  await button(page, 'Labels…').click();
+  await button(page, 'Edit labels…').click();
   await page.getByLabel('New label', { exact: true }).fill('stable');
-  await release(page, 'Set the labels');
+  await release(page, 'Save labels');
   await page.getByRole('row', { name: /1\.0\.0.*latest.*stable/ }).waitFor();
   await button(page, 'Take 1.0.0 offline…').click();
-  await sees(page.getByRole('dialog'), 'No version will be online.');
-  await button(page, 'Propose, or publish later…').click();
+  await sees(page.getByRole('dialog'), 'No version will be online,');
+  await button(page, 'Propose or schedule…').click();
   await page.getByLabel('Publish at').first().fill(new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10));
   await page.getByLabel('Publish at: time').fill('0930');
-  await release(page, 'Publish at that time');
+  await release(page, 'Schedule');
   await page.waitForURL(/#\/proposals\/\d+$/);
   await go(page, 'ai/mcp/public/maps');
-  await page.getByText('Waits for its time').waitFor();
+  await page.getByText('Scheduled').waitFor();
   assert.equal((await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'maps' })).version, '1.0.0');
   assert.deepEqual(wrong, []);
 });
@@ -385,7 +403,7 @@ test('a reader of one namespace sees its entries and no button that changes them
   assert.equal(await button(page, 'New prompt').count(), 0);
   await page.getByLabel('Namespace').selectOption('prod');
   await tab(page, 'Skills').click();
-  await page.getByText('Nothing here yet').waitFor();
+  await page.getByText('No entries yet').waitFor();
   assert.equal(await page.getByLabel('Namespace').inputValue(), 'prod');
   assert.equal(await tab(page, 'Skills').getAttribute('aria-current'), 'page');
   await go(page, 'ai/prompts/prod/answer/versions');
@@ -395,12 +413,12 @@ test('a reader of one namespace sees its entries and no button that changes them
   await button(page, 'Propose a change').click();
   await typeAtEnd(page, 'answer', ', sorry');
   await button(page, 'Review and propose…').click();
-  await page.getByRole('dialog').getByLabel('Why').fill('More polite');
+  await page.getByRole('dialog').getByLabel('Change description').fill('More polite');
   await page.getByRole('dialog').getByRole('button', { name: /^Propose/ }).click();
   await page.getByRole('heading', { name: 'More polite', level: 1 }).waitFor();
   await sees(page.getByRole('main'), 'No, sorry');
   await go(page, 'ai/prompts/prod/answer');
-  await page.getByText('ann has proposed a change:').waitFor();
+  await page.getByText('ann proposed a change:').waitFor();
   await sees(page.getByLabel('Content of answer'), 'No, sorry');
   assert.equal((await prompt('answer', { namespaceId: 'prod' })).template, 'No');
   assert.deepEqual([refused, wrong], [[], []]);

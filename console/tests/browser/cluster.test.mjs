@@ -7,7 +7,7 @@ const at = setUp({ nodes: 3 });
 
 const members = async () => at.server.ask('GET', '/v3/console/rnacos/members');
 const leader = async () => (await members()).find(one => one.role === 'leader')?.id;
-const allAnswer = page => page.getByText(`All ${at.nodes.length} nodes respond.`).waitFor({ timeout: 30_000 });
+const allAnswer = page => page.getByText(`All ${at.nodes.length} nodes are reachable.`).waitFor({ timeout: 30_000 });
 
 /** Gives a node the lead, so that a test knows which of them it takes away. */
 const lead = async id => {
@@ -20,26 +20,53 @@ test('the lead is handed over', async () => {
   const { page, wrong } = await visit(at, 'cluster');
   await allAnswer(page);
   const row = page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) });
-  await row.getByRole('button', { name: 'Make leader…' }).click();
-  await confirm(page, 'Make leader');
-  await row.getByText('leader', { exact: true }).waitFor();
+  await row.getByRole('button', { name: 'Transfer leadership…' }).click();
+  await confirm(page, 'Transfer leadership');
+  await row.getByText('Leader', { exact: true }).waitFor();
   assert.equal(await leader(), 2);
   await isAccessible(page);
   await shoot(page, 'cluster');
+  await page.getByText('The cluster tolerates 1 more node failure.').waitFor();
+  await page.route('**/v3/console/rnacos/members*', async route => {
+    const json = await (await route.fetch()).json();
+    json.data[0].replicaState = 'lagging';
+    json.data[2].replicaState = 'isolated';
+    await route.fulfill({ json });
+  });
+  await page.reload();
+  await page.getByRole('row', { name: /^Node 1 .*Lagging/ }).waitFor();
+  await page.getByRole('row', { name: /^Node 3 .*Isolated/ }).waitFor();
+  await page.getByText('One more node failure stops all writes.').waitFor();
+  await page.context().close();
   assert.deepEqual(wrong, []);
 });
 
 test('another node dies: the page says so, and goes on while most nodes live', async () => {
   const dead = at.nodes[2];
   await lead(3);
+  // A service fails too. The latest change is of a config that belongs to another service.
+  await at.server.register('payment-callback', '10.9.0.9');
+  for (const name of ['payment.yaml', 'payment-callback.json']) await at.server.publish(name, '{}');
   const { page, wrong } = await visit(at, '');
-  await page.getByRole('heading', { name: /Overview|No service has problems/ }).waitFor();
+  await page.getByRole('heading', { name: 'All services are healthy' }).waitFor();
+  await at.server.register('payment', '10.9.0.1', { healthy: false });
   await dead.end('SIGKILL');
-  await page.getByText('Node 3 is not responding.').waitFor({ timeout: 20_000 });
+  const node = page.getByRole('article', { name: 'Node 3 is not responding' });
+  const service = page.getByRole('article', { name: 'payment has no healthy instances' });
+  await node.getByText('One more node failure stops all writes.').waitFor();
+  await page.reload();
+  await service.getByText('This is only a guess from the similar name').waitFor();
+  await page.getByRole('heading', { name: '2 problems need attention' }).waitFor();
+  assert.match(await node.innerText(), /unreachable since/);
+  assert.doesNotMatch(await node.innerText(), /payment/);
+  assert.match(await service.innerText(), /Unhealthy since.*payment\.yaml was changed by nacos/s);
+  assert.doesNotMatch(await service.innerText(), /payment-callback|Roll back/);
+  await isAccessible(page);
   await shoot(page, 'node-dead');
-  await page.getByRole('link', { name: 'Open the cluster' }).click();
-  await page.getByText('2 of 3 nodes respond.').waitFor();
-  await page.getByRole('row', { name: /\(gRPC\).*not responding.*no connection since/ }).waitFor();
+  await node.getByRole('link', { name: 'Open cluster' }).click();
+  await page.getByText('2 of 3 nodes are reachable.').waitFor();
+  await page.getByText('One more node failure stops all writes.').waitFor();
+  await page.getByRole('row', { name: /\(gRPC\).*not responding.*unreachable since/ }).waitFor();
   await page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) }).getByRole('button', { name: 'Remove…' }).click();
   await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
   await page.getByRole('button', { name: 'Cancel' }).click();
@@ -47,7 +74,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   // The leader was killed; the two others have chosen another one, and take writes.
   await go(page, 'configs');
   await page.getByRole('button', { name: 'New config' }).first().click();
-  await page.getByRole('dialog').getByLabel(/^Name(?!space)/).fill('written.txt');
+  await page.getByRole('dialog').getByLabel('Data ID').fill('written.txt');
   await page.getByRole('dialog').getByLabel('Type').selectOption('text');
   await page.getByRole('button', { name: 'Continue' }).click();
   await page.getByLabel('Content of written.txt').click();
@@ -56,17 +83,18 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.nodes[1].read('written.txt'), 'by two of three');
 
+  await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'payment', ip: '10.9.0.1', port: 80, ephemeral: false });
   await go(page, 'clients');
-  await page.getByText('The clients of node 3 are missing because it did not respond.').waitFor();
+  await page.getByText('Clients of node 3 are not listed because it did not respond.').waitFor();
   await go(page, 'activity');
-  await page.getByRole('row', { name: /Node 3.*Stopped responding to node 1/ }).waitFor();
+  await page.getByRole('row', { name: /Node 3.*Unreachable from node 1/ }).waitFor();
   await until('the silence is long enough to be kept', async () => Date.now() - (await members())[2].silences.at(-1).fromMs > 5_000);
   await dead.start();
   await go(page, 'cluster');
   await allAnswer(page);
   await until('the silence has ended', async () => (await members())[2].silences.at(-1).toMs);
   await go(page, 'activity?kind=administration');
-  await page.getByRole('row', { name: /Node 3.*Responds again/ }).waitFor();
+  await page.getByRole('row', { name: /Node 3.*Reachable again/ }).waitFor();
   await until('node 3 has what was written without it', async () => (await dead.read('written.txt')) === 'by two of three');
   assert.deepEqual(wrong, []);
 });
@@ -82,8 +110,8 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   await page.getByText('Your draft is kept.').waitFor({ timeout: 20_000 });
   await shoot(page, 'no-majority');
   const overview = await visit(at, '');
-  await overview.page.getByRole('heading', { name: 'There is no leader: writes are rejected' }).waitFor();
-  await overview.page.getByText('Node 1 may have stale data.').waitFor({ timeout: 30_000 });
+  await overview.page.getByRole('heading', { name: 'No leader: writes are rejected' }).waitFor();
+  await overview.page.getByRole('article', { name: 'Node 1 is isolated' }).getByText('The cluster has no quorum').waitFor({ timeout: 30_000 });
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
   await Promise.all([at.nodes[1].start(), at.nodes[2].start()]);
@@ -91,7 +119,7 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('majority.txt'), 'before and after');
-  await overview.page.getByRole('heading', { name: 'No service has problems' }).waitFor();
+  await overview.page.getByRole('heading', { name: 'All services are healthy' }).waitFor();
   assert.deepEqual([...wrong, ...overview.wrong], []);
 });
 
@@ -102,7 +130,7 @@ test('the node of the page dies and comes back: the page tells it, keeps what wa
   await page.getByLabel('Content of own.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and after');
-  await page.getByLabel('Why').fill('the node was away');
+  await page.getByLabel('Change description').fill('the node was away');
   await other.page.getByRole('button', { name: 'New namespace' }).click();
   const dialog = other.page.getByRole('dialog');
   await dialog.getByLabel('Name', { exact: true }).fill('Typed before');
@@ -118,7 +146,7 @@ test('the node of the page dies and comes back: the page tells it, keeps what wa
 
   await at.server.start();
   await page.getByText(silent).waitFor({ state: 'detached', timeout: 30_000 });
-  assert.equal(await page.getByLabel('Why').inputValue(), 'the node was away');
+  assert.equal(await page.getByLabel('Change description').inputValue(), 'the node was away');
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('own.txt'), 'before and after');

@@ -19,8 +19,12 @@ export function useAllowed(): Record<string, string> {
 
 export const ADMINISTRATORS = 'ROLE_ADMIN';
 
-/** One request for each user: what some have got and others have not is told for each of them. */
-export function AssignRole({ role, user, onClose }: { role?: string; user?: string; onClose: () => void }) {
+/** The route of Nacos rejects the administrator role. */
+export const assignRole = (role: string, username: string): Promise<unknown> =>
+  post(role === ADMINISTRATORS ? 'v3/console/rnacos/access/administrators' : 'v3/auth/role', { role, username });
+
+/** Sends one request for each user, and reports each result. */
+export function AssignRole({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
@@ -29,9 +33,7 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
     const users = text(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
     const done: typeof results = [];
     for (const user of users) {
-      // The route of Nacos refuses the role of administrators.
-      const path = text(form, 'role') === ADMINISTRATORS ? 'v3/console/rnacos/access/administrators' : 'v3/auth/role';
-      const error = await post(path, { role: text(form, 'role'), username: user }).then(
+      const error = await assignRole(text(form, 'role'), user).then(
         () => '',
         (refused: unknown) => (refused instanceof Error ? refused.message : String(refused)),
       );
@@ -45,8 +47,8 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
       <RoleField role={role} autoFocus={!role} onType={setTyped} />
       {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
-      <Field name={t('User')} help={t('Separate several users with commas.')}>
-        <input name="user" required autoFocus={!!role} defaultValue={user} list="known-users" autoComplete="off" />
+      <Field name={t('User')} help={t('Separate multiple users with commas.')}>
+        <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
         <Offered id="known-users" path="v3/auth/user/list" field="username" />
       </Field>
       {results.length > 0 && (
@@ -78,7 +80,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
   return (
     <FormDialog title={t('Add a permission')} action={t('Add permission')} onClose={onClose} onDo={add}>
       <RoleWithUser known={role} />
-      <Field name={t('Allows')}>
+      <Field name={t('Access level')}>
         <select name="action">
           {Object.entries(allowed).map(([value, name]) => (
             <option key={value} value={value}>
@@ -88,7 +90,8 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
         </select>
       </Field>
       <Field name={t('Namespace')}>
-        <select name="namespaceId">
+        <select name="namespaceId" required defaultValue="">
+          <option value="">{t('Select a namespace')}</option>
           <option value="*">{t('All namespaces')}</option>
           <NamespaceOptions of={namespaces.data} />
         </select>
@@ -96,7 +99,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
       <Field name={t('Group')} help={kind === 'ai' ? t('AI entries have no groups.') : t('Leave empty for all groups. * matches any text.')}>
         <input name="group" className="mono" disabled={kind === 'ai'} />
       </Field>
-      <Field name={t('Kind')}>
+      <Field name={t('Resource type')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           <option value="*">{t('Configs, services and AI')}</option>
           <option value="config">{t('Configs')}</option>
@@ -121,7 +124,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
     <>
       <RoleField role={known} autoFocus onType={setRole} />
       {role !== '' && query.data?.totalCount === 0 && (
-        <Field name={t('First user with this role')} help={t('Nobody has this role yet. It is created when a user gets it.')}>
+        <Field name={t('First member of this role')} help={t('This role does not exist yet. It is created when you assign it to a user.')}>
           <input name="user" required list="known-users" autoComplete="off" />
           <Offered id="known-users" path="v3/auth/user/list" field="username" />
         </Field>

@@ -1,4 +1,4 @@
-// Where users log in, and what groups of the company give them. `users.tsx` has the list.
+// Where users log in, and the roles from their SSO or LDAP groups. `users.tsx` has the list.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -28,7 +28,7 @@ export interface Person {
   lastLoginMs: number | null;
 }
 
-/** An account of the company that cannot log in, because another user has its name. */
+/** An SSO or LDAP account that cannot log in, because another user has its name. */
 interface Stranger {
   user: string;
   source: string;
@@ -37,7 +37,7 @@ interface Stranger {
   atMs: number;
 }
 
-/** What people call the place where somebody logs in. */
+/** The display name of an identity provider. */
 const placeOf = (source: string): string => (source === 'ldap' ? 'LDAP' : source.replace(/^https?:\/\//, ''));
 
 export function Name({ person }: { person: Person }) {
@@ -61,7 +61,7 @@ export function RolesOf({ person }: { person: Person }) {
     <>
       <span className="roles">{inList(person.roles)}</span>
       {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: inList(person.mappedRoles) })}</span>}
-      {person.lacksGroups && <span className="under warn">{t('The identity provider has not sent the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
+      {person.lacksGroups && <span className="under warn">{t('The identity provider did not send the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
     </>
   );
 }
@@ -105,14 +105,14 @@ export function LockButton({ person }: { person: Person }) {
       </button>
       {asks && (
         <FormDialog title={t('Lock {{name}}?', { name: person.username })} action={t('Lock')} danger onClose={() => setAsks(false)} onDo={() => set(true)}>
-          <p className="second">{loss(t('The user is logged out at once, also running applications.'))} {t('Roles and permissions are kept.')}</p>
+          <p className="second">{loss(t('All sessions of this user end immediately, including those of running applications.'))} {t('Roles and permissions are kept.')}</p>
         </FormDialog>
       )}
     </>
   );
 }
 
-/** Accounts of the company that wait for an administrator. */
+/** SSO and LDAP accounts that wait for an administrator. */
 export function Strangers() {
   const { t } = useTranslation();
   const refresh = useRefresh();
@@ -122,7 +122,7 @@ export function Strangers() {
   if (strangers.length === 0) return null;
   return (
     <div className="note">
-      <p>{t('These accounts of the company could not log in, because another user has their name.')}</p>
+      <p>{t('These SSO or LDAP accounts could not log in because their username is already taken.')}</p>
       <ul className="stack">
         {strangers.map(one => (
           <li key={`${one.source} ${one.id}`} className="row">
@@ -137,7 +137,7 @@ export function Strangers() {
       </ul>
       {linked && (
         <FormDialog
-          title={t('Link {{name}} with a user', { name: linked.name || linked.user })}
+          title={t('Link {{name}} to a user', { name: linked.name || linked.user })}
           action={t('Link')}
           onClose={() => setLinked(null)}
           onDo={form => put(`${PATH}/link`, { username: text(form, 'user'), source: linked.source, id: linked.id, name: linked.name }).then(refresh)}
@@ -145,7 +145,7 @@ export function Strangers() {
           <Field name={t('User')}>
             <input name="user" required autoFocus autoComplete="off" defaultValue={linked.user} />
           </Field>
-          <p className="second">{t('From then on, this user logs in with the account of the company. The password here is deleted, so applications that use it are rejected.')}</p>
+          <p className="second">{t('This user will log in with the SSO or LDAP account. The local password is deleted, so applications that use it are rejected.')}</p>
         </FormDialog>
       )}
     </div>

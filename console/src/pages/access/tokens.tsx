@@ -7,7 +7,7 @@ import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { CopyButton } from '../../ui/copy';
 import { Dialog, Field, FormDialog, Time } from '../../ui/parts';
-import { RoleField } from './names';
+import { AccessFields, roleOfToken } from './choice';
 
 interface Token {
   name: string;
@@ -20,7 +20,7 @@ interface Token {
 
 export function Tokens() {
   const { t } = useTranslation();
-  const { isAdministrator } = useSession();
+  const { isAdministrator, user } = useSession();
   const refresh = useRefresh();
   const [adding, setAdding] = useState(false);
   const [ending, setEnding] = useState<Token | null>(null);
@@ -29,7 +29,7 @@ export function Tokens() {
   return (
     <>
       <div className="bar row between">
-        <p className="second">{t('For Prometheus, CI jobs and scripts, which cannot log in every few hours.')}</p>
+        <p className="second">{t('Long-lived credentials for Prometheus, CI jobs and scripts.')}</p>
         {isAdministrator && (
           <button type="button" className="button main" onClick={() => setAdding(true)}>
             {t('New token')}
@@ -68,17 +68,17 @@ export function Tokens() {
           onDo={async form => {
             const told = await post<{ token: string }>('v3/console/rnacos/access/tokens', {
               name: form.get('name') as string,
-              role: form.get('role') as string,
+              role: await roleOfToken(user, form),
               days: form.get('days') as string,
             });
             setMade(told.token);
             await refresh();
           }}
         >
-          <Field name={t('Name')} help={t('The audit log shows requests with this token under this name.')}>
+          <Field name={t('Name')} help={t('Identifies the token in the audit log.')}>
             <input name="name" required autoFocus />
           </Field>
-          <RoleField help={t('The token has the permissions of this role.')} />
+          <AccessFields scopes={user === null ? ['role'] : ['namespace', 'role']} roleHelp={t('The token has the permissions of this role.')} />
           <Field name={t('Valid for (days)')}>
             <input name="days" type="number" min={1} max={3650} defaultValue={90} required />
           </Field>
@@ -103,7 +103,7 @@ export function Tokens() {
           onClose={() => setEnding(null)}
           onDo={() => remove('v3/console/rnacos/access/tokens', { name: ending.name }).then(refresh)}
         >
-          <p className="second">{t('Requests with this token are rejected from now on.')}</p>
+          <p className="second">{t('Requests with this token will be rejected.')}</p>
         </FormDialog>
       )}
     </>

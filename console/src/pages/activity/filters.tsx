@@ -1,4 +1,4 @@
-// Which events Activity shows. All choices stand in the address.
+// The filters of Activity. All of them are in the URL.
 
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -31,7 +31,7 @@ export function useChosen(): Chosen {
   };
 }
 
-/** `children` stand at the end of the last line. */
+/** `children` are at the end of the last line. */
 export function Filters({ children }: { children: ReactNode }) {
   const { t } = useTranslation();
   const [, setFilters] = useFilters();
@@ -86,8 +86,8 @@ function KindSelect() {
   ];
   const choose = (value: string): void => setFilters(value in KINDS ? { kind: value, action: '' } : { kind: '', action: value });
   return (
-    <select aria-label={t('Kind')} value={action ?? kind ?? ''} onChange={event => choose(event.target.value)}>
-      <option value="">{t('All kinds')}</option>
+    <select aria-label={t('Category')} value={action ?? kind ?? ''} onChange={event => choose(event.target.value)}>
+      <option value="">{t('All categories')}</option>
       {kinds
         .filter(([one, , isOffered]) => isOffered || one === kind)
         .map(([one, name]) => (
@@ -95,7 +95,7 @@ function KindSelect() {
             {name}
           </option>
         ))}
-      <optgroup label={t('One action')}>
+      <optgroup label={t('Specific action')}>
         {action && !(action in ACTS) && <option>{action}</option>}
         {Object.entries(ACTS)
           .filter(([one]) => isAdministrator || !isOfAdministrators(one) || one === action)
@@ -122,7 +122,7 @@ function Period() {
   return (
     <>
       <fieldset className="segments">
-        <legend className="hidden">{t('Period')}</legend>
+        <legend className="hidden">{t('Time range')}</legend>
         {(['', ...RANGES] as const).map(one => (
           <label key={one}>
             <input type="radio" name="range" checked={range === one && !moments} onChange={() => choose(one)} />
@@ -131,21 +131,21 @@ function Period() {
         ))}
       </fieldset>
       {isAsked || moments ? (
-        // The fields stay while somebody empties them.
+        // The fields stay while the user empties them.
         <div className="row" onFocus={() => setIsAsked(true)}>
           <Moment name="from" label={t('Since')} autoFocus={isAsked} />
           <Moment name="to" label={t('Until')} />
         </div>
       ) : (
         <button type="button" className="button plain" onClick={() => setIsAsked(true)}>
-          {t('Other period…')}
+          {t('Custom range…')}
         </button>
       )}
     </>
   );
 }
 
-/** Whoever enters `18:13` as the end means that whole minute. */
+/** `18:13` as the end includes that whole minute. */
 function Moment({ name, label, autoFocus }: { name: 'from' | 'to'; label: string; autoFocus?: boolean }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();

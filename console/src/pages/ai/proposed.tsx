@@ -1,4 +1,4 @@
-// The open proposals of an entry, above its page: whoever changes it now makes them outdated.
+// The open proposals of an entry, above its page: a change now would make them outdated.
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
@@ -16,11 +16,11 @@ export function OpenProposals({ name: { kind, namespaceId, name } }: { name: AiN
   return open.map(one => (
     <div key={one.id} className="note" role="status">
       <p>
-        {t('{{user}} has proposed a change:', { user: one.author || t('somebody') })}{' '}
+        {t('{{user}} proposed a change:', { user: one.author || t('another user') })}{' '}
         <Link to={`/proposals/${one.id}`} className="underline">
           {titleOf(one)}
         </Link>{' '}
-        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Will be published on {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
       </p>
     </div>
   ));

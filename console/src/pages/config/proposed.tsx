@@ -1,4 +1,4 @@
-// The open proposals of a config, above its page: whoever changes it now makes them outdated.
+// The open proposals of a config, above its page: a change now would make them outdated.
 
 import { useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
@@ -19,7 +19,7 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
   const open = data.filter(({ phase, configs }) => phase === 'open' && configs.some(one => one.resourceRevision === undefined && one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId));
   const client = useQueryClient();
   const wereOpen = useRef<number[]>([]);
-  // The note of a published proposal goes, so its text or variant must come.
+  // When a proposal is published its notice disappears, so the new version must be loaded.
   useEffect(() => {
     if (data.some(({ id, phase }) => phase === 'published' && wereOpen.current.includes(id))) void client.invalidateQueries({ queryKey: ['config', { namespaceId, groupName, dataId }] });
     wereOpen.current = open.map(one => one.id);
@@ -30,11 +30,11 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
       <div className="stack grow">
         {open.slice(0, NAMED_MAX).map(one => (
           <p key={one.id}>
-            {t('{{user}} has proposed a change:', { user: one.author || t('somebody') })}{' '}
+            {t('{{user}} proposed a change:', { user: one.author || t('another user') })}{' '}
             <Link to={`/proposals/${one.id}`} className="underline">
               {titleOf(one)}
             </Link>{' '}
-            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Will be published on {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
           </p>
         ))}
         {open.length > NAMED_MAX && <Link to="/proposals?show=open">{t('and {{count}} more', { count: open.length - NAMED_MAX })}</Link>}

@@ -1,80 +1,113 @@
-// A gray release in steps: a new text for one client, for a tenth of them, for everybody.
+// A running gray release: the stable and the gray version side by side, each with its clients, and the next steps.
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, Variant } from '../../api';
+import type { ConfigName, GrayVersion } from '../../api';
 import { part } from '../../lib/part';
-import { type Readers, addressesOf, spreadOf } from '../../lib/published';
+import { type Audience, type Listeners, addressesOf, audienceOf, ruleOf } from '../../lib/published';
 import { grown, nextStep } from '../../lib/steps';
+import { Time } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
-import { End, GiveToAll } from './ending';
+import { StopGrayRelease, ReleaseToAll } from './ending';
 import { usePublished } from './published';
-import { withAddresses } from './variants';
+import { withAddresses } from './gray';
 
-const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Diff = part(() => import('../../ui/editor'), 'Diff');
 
-/** So often the page looks whether somebody has published during the trial, ms. */
+/** How often the page checks for a new stable version, ms. */
 const WATCH_MS = 5_000;
 
 type Asked = { what: 'stop' | 'all' } | { what: 'next'; addresses: string[] } | null;
 
-export function Rollout({ name, published, variant, found }: { name: ConfigName; published: Published; variant: Variant; found: Readers }) {
+export function Rollout({ name, published, gray, found }: { name: ConfigName; published: Published; gray: GrayVersion; found: Listeners }) {
   const { t } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope()(gray);
   const [asked, setAsked] = useState<Asked>(null);
   // What a dialog shows stays as it is.
   usePublished(name, asked === null && WATCH_MS);
-  const { config, canWrite, rights } = published;
+  const { config, grayVersions, canWrite, rights } = published;
   const addresses = [...new Set(found.clients.map(one => one.ip))].sort();
-  const reached = addressesOf(variant);
-  const next = nextStep(reached.length, addresses.length);
-  const shared = { name, published, variant, atOnce: true, onClose: () => setAsked(null) };
+  const reached = addressesOf(gray);
+  const next = ruleOf(gray).type === 'beta' ? nextStep(reached.length, addresses.length) : null;
+  const shared = { name, published, gray, onClose: () => setAsked(null) };
   return (
-    <section className="release" aria-label={t('Gray release')}>
+    <section className="release" aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
       <div className="section">
-        <h2>{t('A new text is tried on {{who}}', { who: who(variant) })}</h2>
-        <p>{t('{{have}} of {{all}} clients have it.', { have: spreadOf(found, variant.grayName).have, all: found.listening })}</p>
+        <h2>{t('Gray release running on {{who}}', { who })}</h2>
         {canWrite && (
           <div className="row">
             <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
-              {t('Stop')}
+              {t('Stop gray release')}
             </button>
             {next !== null && (
               <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: grown(reached, addresses, next) })}>
-                {t('Next step: {{count}} addresses', { count: next })}
+                {t('Expand to {{count}} addresses', { count: next })}
               </button>
             )}
             <button type="button" className="button main" onClick={() => setAsked(asked ?? { what: 'all' })}>
-              {t('Give it to everybody')}
+              {t('Release to all clients…')}
             </button>
           </div>
         )}
       </div>
-      {config && config.modifyTime > variant.modifyTime && (
+      {config && config.modifyTime > gray.modifyTime && (
         <div className="note warn" role="status">
-          <p>{t('{{user}} has published another text since this variant began.', { user: config.createUser ?? t('somebody') })}</p>
+          <p>{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</p>
         </div>
       )}
-      {asked?.what === 'stop' && <End {...shared} />}
-      {asked?.what === 'all' && <GiveToAll {...shared} />}
+      {asked?.what === 'stop' && <StopGrayRelease {...shared} atOnce />}
+      {asked?.what === 'all' && <ReleaseToAll {...shared} />}
       {asked?.what === 'next' && (
         <Release
-          title={t('Next step: {{count}} addresses', { count: asked.addresses.length })}
-          action={t('Change addresses')}
-          changes={[withAddresses(name, variant, asked.addresses)]}
+          title={t('Expand to {{count}} addresses', { count: asked.addresses.length })}
+          action={t('Edit addresses')}
+          changes={[withAddresses(name, gray, asked.addresses)]}
           allowed={rights}
           atOnce
-          done={t('The variant has other addresses now.')}
+          done={t('Updated the addresses of the gray release.')}
           onClose={shared.onClose}
         />
       )}
+      <div className="gray-sides">
+        <Side title={t('Stable version')} scope={t('All other clients')} publishedMs={config?.modifyTime} audience={audienceOf(found, '', grayVersions.length)} />
+        <Side title={t('Gray version')} scope={who} publishedMs={gray.modifyTime} audience={audienceOf(found, gray.grayName, grayVersions.length)} isGray />
+      </div>
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Everyone else'), who(variant)]} />
+          <Diff before={config?.content ?? ''} after={gray.content} type={gray.type ?? 'text'} labels={[t('Stable version'), t('Gray version')]} />
         </Suspense>
       </div>
     </section>
+  );
+}
+
+export function useClientCount(): (audience: Audience) => string {
+  const { t } = useTranslation();
+  return ({ count, isExact }) => (isExact ? t('{{count}} clients', { count }) : t('at least {{count}} clients', { count }));
+}
+
+/** `publishedMs` is missing if there is no such version. */
+function Side({ title, scope, publishedMs, audience, isGray = false }: { title: string; scope: string; publishedMs?: number; audience: Audience; isGray?: boolean }) {
+  const { t } = useTranslation();
+  const clients = useClientCount()(audience);
+  return (
+    <div role="group" aria-label={title} className={isGray ? 'is-gray' : undefined}>
+      <h3>{title}</h3>
+      <p>
+        <strong className="count">{clients}</strong> {audience.outdated > 0 && <span className="warn">{t('{{count}} not updated yet', { count: audience.outdated })}</span>}
+      </p>
+      <p className="second">{scope}</p>
+      <p className="help">
+        {publishedMs === undefined ? (
+          t('Nothing is published under this name')
+        ) : (
+          <>
+            {t('Last modified')} <Time ms={publishedMs} />
+          </>
+        )}
+      </p>
+    </div>
   );
 }

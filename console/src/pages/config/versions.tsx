@@ -5,19 +5,20 @@ import type { HistoryRow, Page } from '../../api';
 import { exact } from '../../lib/format';
 import { reasonInWords } from '../../lib/reasons';
 import { PAGE_SIZE } from '../../lib/versions';
+import { Columns } from '../../ui/columns';
 import { Pager, Time } from '../../ui/parts';
-import { useVariantName } from '../../ui/variant';
+import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 
-/** The text that is published now, when no row has it. */
+/** The content that is published now, when no row has it. */
 export const NOW = 'now';
 
 interface Props {
   found: Page<HistoryRow>;
   published: Published;
-  /** The row of the published text, if this page has it. */
+  /** The row of the published content, if this page has it. */
   now: HistoryRow | undefined;
-  /** An earlier version with the published text, if other texts were published between them. */
+  /** An earlier version with the published content, if other versions were published between them. */
   same: HistoryRow | undefined;
   /** What is compared: by the first column, and by the second one. */
   pair: [string, string];
@@ -29,20 +30,20 @@ interface Props {
 
 export function Versions({ found, published, now, same, pair: [chosen, compared], older, newer, onChoose, onCompare }: Props) {
   const { t, i18n } = useTranslation();
-  const who = useVariantName();
+  const who = useGrayScope();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
-  const ofVariants: Record<string, string> = { I: t('started a variant'), U: t('changed a variant'), D: t('ended a variant') };
-  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? ofVariants : operations)[opType.trim()] ?? opType;
-  /** Whose text it is now: the row of a change has the clients from before it. */
+  const grayOperations: Record<string, string> = { I: t('started a gray release'), U: t('updated a gray version'), D: t('stopped a gray release') };
+  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? grayOperations : operations)[opType.trim()] ?? opType;
+  /** The current scope of a gray version. The row of a change has the scope from before it. */
   const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
-    const variant = published.variants.find(one => one.grayName === grayName) ?? { grayName, grayRule };
-    return variant.grayRule ? who(variant) : grayName;
+    const gray = published.grayVersions.find(one => one.grayName === grayName) ?? { grayName, grayRule };
+    return gray.grayRule ? who(gray) : grayName;
   };
   const row = (id: string, canChoose: boolean, content: React.ReactNode) => (
     <tr key={id} className={older === newer ? undefined : id === older ? 'older' : id === newer ? 'newer' : undefined} onClick={canChoose ? () => onChoose(id) : undefined}>
-      <td style={{ width: 1 }}>{canChoose && <input type="radio" name="one" checked={chosen === id} onChange={() => onChoose(id)} aria-label={t('Compare this text')} />}</td>
+      <td style={{ width: 1 }}>{canChoose && <input type="radio" name="one" checked={chosen === id} onChange={() => onChoose(id)} aria-label={t('Compare from this version')} />}</td>
       <td style={{ width: 1 }} className="no-phone" onClick={event => event.stopPropagation()}>
-        <input type="radio" name="other" checked={compared === id} onChange={() => onCompare(id)} aria-label={t('Compare with this text')} title={t('Compare with this text')} />
+        <input type="radio" name="other" checked={compared === id} onChange={() => onCompare(id)} aria-label={t('Compare to this version')} title={t('Compare to this version')} />
       </td>
       {content}
     </tr>
@@ -50,10 +51,11 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   return (
     <div className="fill">
       <p className="pad help">
-        {t('Choose a version to compare it with the published text.')} <span className="no-phone">{t('The second column chooses another text to compare with.')}</span>
+        {t('Select a version to compare it with the current version.')} <span className="no-phone">{t('Use the “To” column to compare it with another version.')}</span>
       </p>
       <table className="versions">
         <caption className="hidden">{t('Versions, newest first')}</caption>
+        <Columns names={[t('From'), [t('To'), 'no-phone'], t('Version'), [t('Time'), 'n']]} />
         <tbody>
           {published.config &&
             !now &&
@@ -77,9 +79,9 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
               <>
                 <th scope="row" style={{ fontWeight: 400 }}>
                   {one.srcUser ?? one.srcIp ?? '–'} {operationOf(one)}
-                  {one === now && <span className="tag">{t('published now')}</span>}
-                  {one === now && same && <span className="tag gray">{t('same text as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
-                  {one.publishType === 'gray' && <span className="under">{t('Only for {{who}}', { who: clientsOf(one) })}</span>}
+                  {one === now && <span className="tag">{t('current')}</span>}
+                  {one === now && same && <span className="tag gray">{t('same content as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
+                  {one.publishType === 'gray' && <span className="under">{t('Gray version for {{who}}', { who: clientsOf(one) })}</span>}
                   <span className="under">{reasonInWords(one.changeMessage)}</span>
                 </th>
                 <td className="n">

@@ -1,4 +1,4 @@
-// Above a proposal: what stands in its way, when it will be published, and what has become of it.
+// Above a proposal: what blocks it, when it will be published, and its outcome.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -9,7 +9,7 @@ import { aiVersionsPath } from '../../lib/ai';
 import { ahead, moment, sentence } from '../../lib/format';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
-import { type Proposal, type ProposedText, isHurried, lastWords } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isEmergencyPublished, lastWords } from '../../lib/proposals';
 import { nameOf } from '../../lib/published';
 import { lowers } from '../../lib/rules';
 import { Arrival, UndoButton } from '../../ui/release/after';
@@ -29,36 +29,36 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
   const { t, i18n } = useTranslation();
   const { phase, isOutdated, isApproved, schedule, error, endedBy, warnings = [] } = proposal;
   const why = sentence(inOwnWords(error));
-  if (phase === 'published' || isHurried(proposal)) return <Published proposal={proposal} texts={texts} />;
+  if (phase === 'published' || isEmergencyPublished(proposal)) return <Published proposal={proposal} texts={texts} />;
   if (phase === 'withdrawn') return why && <Note>{why}</Note>;
   if (phase === 'rejected') {
     return (
       <Note tone="bad">
-        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('somebody') })}</strong> {lastWords(proposal)?.text}
+        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('another user') })}</strong> {lastWords(proposal)?.text}
       </Note>
     );
   }
-  const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('somebody') };
+  const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('another user') };
   return (
     <>
       {isOutdated && proposal.rules && <OtherRules id={proposal.id} {...proposal.rules} />}
       {isOutdated && !proposal.rules && (
         <Note tone="warn">
-          {t('Somebody has published meanwhile. Propose the change again on the present text.')} {when && t('As it is, it will not be published at its time.')}
+          {t('A newer version was published in the meantime. Propose the change again based on that version.')} {when && t('It will not be published on schedule unless this is fixed.')}
         </Note>
       )}
       {why && (
         <Note tone="bad">
-          <strong>{t('It was not published at its time:')}</strong> {why}
+          <strong>{t('It was not published on schedule:')}</strong> {why}
         </Note>
       )}
       {when && !isOutdated && (
         <Note>
-          <strong>{isApproved ? t('Will be published on {{time}}.', when) : t('Will be published on {{time}}, if it is approved by then.', when)}</strong> {t('{{user}} has set this time.', when)}
+          <strong>{isApproved ? t('Scheduled for {{time}}.', when) : t('Scheduled for {{time}}, if approved by then.', when)}</strong> {t('Scheduled by {{user}}.', when)}
         </Note>
       )}
       {warnings
-        // Nobody needs to approve what is outdated.
+        // An outdated proposal needs no approval.
         .filter(one => !one.startsWith('the proposal is outdated') && !(isOutdated && one.startsWith('too few')))
         .map(one => (
           <Note key={one} tone="warn">
@@ -75,12 +75,12 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
   const { data, isPending } = useQuery({ queryKey: ['rules since', id], queryFn: readSettings, gcTime: 0 });
   if (isPending) return null;
   const present = settingsIn(data, namespaceId).rules;
-  if (data && !lowers(present, rules) && !lowers(rules, present)) return <Note>{t('The rules are already as proposed. Nothing is left to do, and the proposal can be closed.')}</Note>;
+  if (data && !lowers(present, rules) && !lowers(rules, present)) return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
   return (
     <div className="note warn" role="status">
-      <p>{t('The rules were changed meanwhile. Propose the change again on the page of the namespace.')}</p>
+      <p>{t('The rules changed in the meantime. Propose the change again on the namespace page.')}</p>
       <Link className="button" to={namespacePath(namespaceId)}>
-        {t('Open the namespace')}
+        {t('Open namespace')}
       </Link>
     </div>
   );
@@ -92,24 +92,24 @@ async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<numbe
   return pageItems.find(row => row.modifyTime === endedMs)?.release ?? null;
 }
 
-/** As after any release: the arrival at the clients, and the way back. */
+/** As after any release: how many clients are updated, and Undo. */
 function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
   const { t, i18n } = useTranslation();
   const { id, configs, endedBy, endedMs, canPublish } = proposal;
   const [first] = configs;
   const entry = first && entryOf(first);
-  // Below feature level 4, an ended proposal keeps no texts.
+  // Below feature level 4, an ended proposal keeps no contents.
   const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
-  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isHurried(proposal) });
-  const facts = { user: endedBy || t('somebody'), time: moment(endedMs, i18n.language) };
-  const ordinary = useWasTimed(proposal) ? t('Published by the server, {{time}}: the time that {{user}} had set.', facts) : t('Published by {{user}}, {{time}}.', facts);
+  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isEmergencyPublished(proposal) });
+  const facts = { user: endedBy || t('another user'), time: moment(endedMs, i18n.language) };
+  const ordinary = useWasTimed(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
-        <strong>{isHurried(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
-        {!entry && !stands && Boolean(texts?.length) && t('Another text has replaced it since.')}
+        <strong>{isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
+        {!entry && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
       {stands && release ? (
         <UndoButton made={{ release }} asks />

@@ -1,4 +1,4 @@
-// A proposed change of a prompt or a skill: labels, versions and attributes, and the differences of the contents.
+// A proposed change of a prompt or a skill: labels, versions and attributes, and the diffs of the contents.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -6,7 +6,7 @@ import type { AiName } from '../../lib/ai';
 import type { Proposal, ProposedText, Resource } from '../../lib/proposals';
 import { Loaded } from '../../ui/loaded';
 import { Attributes } from '../../ui/release/preview';
-import { Compared, Differences } from '../ai/differences';
+import { Compared, Diffs } from '../ai/diffs';
 import { type Texts, changesBetween, ofFiles, textsOfContent } from '../ai/texts';
 import { versionsAt } from './before';
 import { changedFacts, comparedVersions } from './facts';
@@ -51,9 +51,9 @@ function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
         </div>
       )}
       {before.isKnown && after.isKnown ? (
-        <Differences changes={changesBetween(before.texts, after.texts)} labels={[before.label, after.label]} />
+        <Diffs changes={changesBetween(before.texts, after.texts)} labels={[before.label, after.label]} />
       ) : (
-        <p className="entry-part warn">{t('This difference cannot be shown here. Compare the versions on the page of the entry.')}</p>
+        <p className="entry-part warn">{t('This diff cannot be shown here. Compare the versions on the page of the entry.')}</p>
       )}
     </>
   );
@@ -70,7 +70,7 @@ function Afterwards({ entry, resource, proposal }: { entry: AiName; resource: Re
           <Compared name={entry} {...versions} />
         ) : (
           <div className="bar stack">
-            <p className="second">{t('This is the state after the proposal. The one from before is not kept.')}</p>
+            <p className="second">{t('This is the state after the proposal. The previous state is no longer stored.')}</p>
             <Attributes changed={changedFacts(t, undefined, resource).map(one => ({ ...one, live: one.proposed }))} />
           </div>
         )
