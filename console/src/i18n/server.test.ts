@@ -1,4 +1,4 @@
-import { readFileSync, readdirSync, statSync } from 'node:fs';
+import { readFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import i18next from 'i18next';
 import { beforeAll, expect, test } from 'vitest';
 import { findSyntaxIssue } from '../lib/check';
@@ -27,11 +27,11 @@ const OF_OTHERS = new RegExp(
   [
     'tests|bugs[.]rs',
     // Programs and gateways publish servers and agents.
-    'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|mod|store)[.]rs',
-    'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|door/listener|naming/(admission|batch|beat|catalog|health|metadata|params|prometheus))',
+    'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|src/service/ai[.]rs',
+    'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'crates/migration/src/(archive|mysql|r_nacos/(folder|grants|packed|replay|sqlite|writer)|writing)',
-    'crates/client/src/(details|grpc|history|http/tls|limits|listen|variants)',
+    'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|writing)',
+    'crates/client/src/(details|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),
 );
@@ -49,7 +49,8 @@ function files(path: string): string[] {
   if (statSync(path).isFile()) return [path];
   return readdirSync(path, { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.rs'))
-    .map(name => `${path}/${name}`);
+    .map(name => `${path}/${name}`)
+    .concat([`${path}.rs`].filter(existsSync));
 }
 
 /** Texts of the server, with `{}` for each value. */

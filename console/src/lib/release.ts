@@ -1,4 +1,4 @@
-// Releases: all config changes that the console makes, and their undo (docs/changes.md).
+// Releases: all config changes that the console makes, and their undo (docs/reference/releases-api.md).
 
 import i18next from 'i18next';
 import { type Config, type ConfigName, type Params, Refusal, type GrayVersion, post, postJson, remove } from '../api';

@@ -147,7 +147,7 @@ export function Cluster() {
 /** From this part of a limit on, the nodes warn. */
 const LOW_FROM = 0.8;
 
-/** What the server charges for an instance without metadata (docs/operations.md). */
+/** What the server charges for an instance without metadata (docs/operations/capacity.md). */
 const INSTANCE_BYTES = 480;
 
 /** How much of each limit the nodes use. */

@@ -100,7 +100,7 @@ class RoundTrip:
         leader.kill()
         killed = time.monotonic()
         self.note("killed the leader")
-        # A limit in docs/migration.md: the last copies can have no sync base until the next comparison, and their
+        # A documented limit: the last copies can have no sync base until the next comparison, and their
         # deletion would be undone.
         self.workload.protect_recent_writes()
         time.sleep(self.step_s)
