@@ -282,7 +282,7 @@ impl Importer {
         let differences = known.map(
             |known| match (known.name == name, known.description == description) {
                 (true, true) => String::new(),
-                (false, _) => format!("its local name is {}", known.name),
+                (false, _) => format!("the existing namespace is named {}", known.name),
                 (true, false) => "its description differs".to_owned(),
             },
         );
@@ -300,7 +300,7 @@ impl Importer {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)
                             .await?;
-                        let why = format!("its ID is used as its name: {why}");
+                        let why = format!("the namespace was created with its ID as its name: {why}");
                         Ok(ItemImportResult::new(Outcome::Created, why))
                     }
                     done => done,

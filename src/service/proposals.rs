@@ -196,7 +196,7 @@ impl Proposals {
         {
             let id = known.id;
             return Err(Error::Invalid(format!(
-                "proposal {id} has too many comments; the rest are reserved for other users"
+                "proposal {id} has too many comments; the remaining comment slots are reserved for other users"
             )));
         }
         Ok(())
@@ -352,7 +352,7 @@ impl Proposals {
             .any(|rule| rule.group_name.len().max(rule.data_id.len()) > PATTERN_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "the pattern exceeds the maximum length of {PATTERN_BYTES_MAX}"
+                "the group or Data ID pattern exceeds the maximum length of {PATTERN_BYTES_MAX} bytes"
             )));
         }
         Ok(())

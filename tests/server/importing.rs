@@ -126,7 +126,7 @@ async fn console_imports_from_another_registry() {
 
     let refused = import(&server, &format!("{from}x")).await;
     let why = refused["report"]["brokenOff"].as_str().expect("a reason");
-    assert!(why.contains("the login of nacos failed"), "{why}");
+    assert!(why.contains("failed to log in as nacos"), "{why}");
     source.close().await;
     server.close().await;
 }

@@ -6,10 +6,10 @@ test('an error stands beside the field that has to be corrected', () => {
     ['htp://x is not a URL such as http://10.0.0.1:8848', 'address'],
     ['no server answers at 10.0.0.1:8848 (connection refused)', 'address'],
     ['remote registry: no server answers at nacos:8848 (connection timed out after 3 s)', 'address'],
-    ['10.0.0.1:80: no answer within 60 s', 'address'],
-    ['the login of nacos failed: unknown user!', 'login'],
+    ['10.0.0.1:80: no response within 60 s', 'address'],
+    ['failed to log in as nacos: unknown user!', 'login'],
     ['remote registry: user not found!', 'login'],
-    ['it gives no backup: the token does not fit', 'login'],
+    ['failed to download a backup from r-nacos: the token does not fit', 'login'],
     ['an import is already running: wait for it to finish, or cancel it', 'form'],
     ['remote registry: rnacos cluster 17 is already syncing with that registry; use --take-over to sync from this cluster instead', 'form'],
   ] as const) {

@@ -4,9 +4,9 @@
 export type About = 'address' | 'login' | 'form';
 
 /** Nothing was reached, or no registry answers there. */
-const ADDRESS = /is not a URL such as|no server answers at|must not be contacted|trusts no authority|no answer|answer was broken off|answer has more than|that server cannot do this|the server answered 404|URL is longer|parameter 'url'/;
+const ADDRESS = /is not a URL such as|no server answers at|is a blocked address|in the system trust store|no response(:| within)|response was interrupted|response has more than|does not support this operation|the server answered 404|URL is longer|parameter 'url'/;
 /** The registry has answered, and wants another login. */
-const LOGIN = /the login of .* failed|it gives no backup|user not found|unknown user|password|token|log ?in|authori[sz]|forbidden|denied|permission|answered 40[13]/i;
+const LOGIN = /failed to log in as|failed to download a backup|user not found|unknown user|password|token|log ?in|authori[sz]|forbidden|denied|permission|answered 40[13]/i;
 
 /** Which field of the form has to be corrected after the server has said this. */
 export function aboutOf(said: string): About {

@@ -8,6 +8,7 @@ const INVALID_CREDENTIALS_MESSAGE: &str =
     "incorrect username or password; check --user and --password, or RNACOS_USER and RNACOS_PASSWORD";
 const INVALID_TOKEN_MESSAGE: &str =
     "the access token is invalid or has expired; check --token and RNACOS_TOKEN";
+const APPROVAL_REQUIRED_MESSAGE: &str = "changes in this namespace require approval";
 
 /// Substrings of server error messages that are meant for SDKs, each with a user-facing replacement.
 const LOGIN_ERRORS: [(&str, &str); 7] = [
@@ -33,7 +34,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
     let text = strip_error_codes(&text);
     let advice = match error {
         // Different credentials would not help, because the change requires approvals.
-        ClientError::NotAllowed(_) if has("others must approve") => "",
+        ClientError::NotAllowed(_) if has("others must approve") || has(APPROVAL_REQUIRED_MESSAGE) => "",
         ClientError::NotAllowed(_) if has("no administrator") => {
             "; on a node's host, commands without --url do not require a login"
         }
@@ -55,7 +56,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
         ClientError::Unreachable(_) if has("a key without its certificate") => {
             "; specify the certificate with --cert-file"
         }
-        ClientError::Unreachable(_) if has("trusts no authority") => {
+        ClientError::Unreachable(_) if has("in the system trust store") => {
             "; specify a CA certificate with --ca-file"
         }
         ClientError::Unreachable(_) if has("no server answers at") => "; specify the server with --url",
@@ -76,7 +77,7 @@ fn strip_error_codes(text: &str) -> String {
 pub(crate) fn replace_propose_hint(failure: Failure, advice: &str) -> Failure {
     match failure {
         Failure::Client(ClientError::NotAllowed(why)) if why.contains("others must approve") => {
-            ClientError::NotAllowed(format!("others must approve changes in this namespace: {advice}")).into()
+            ClientError::NotAllowed(format!("{APPROVAL_REQUIRED_MESSAGE}: {advice}")).into()
         }
         failure => failure,
     }

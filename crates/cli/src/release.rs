@@ -80,6 +80,6 @@ pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult,
 /// The error for a release mode (such as proposal or scheduled) that the server does not support.
 pub(crate) fn unsupported_release_mode_error() -> Failure {
     Failure::NotDone(
-        "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),
+        "nothing was changed: this operation requires an rnacos server at feature level 4".to_owned(),
     )
 }

@@ -74,7 +74,7 @@ impl Client {
                 Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
                 // Not every version of API v3 has both routes, and Nacos requires a name for the first.
                 Err(ClientError::Refused(text))
-                    if path.ends_with("/gray") || text.contains("cannot do this") =>
+                    if path.ends_with("/gray") || text.contains("does not support this operation") =>
                 {
                     tracing::debug!(%path, %text, "gray versions are not available");
                 }

@@ -76,7 +76,10 @@ fn error_from_message(answer: &HttpResponse, code: Option<i64>, reported: &str) 
         }
         // If the route existed, the response would contain a message that names the missing item.
         _ if matches!(status, 404 | 405) => {
-            format!("that server cannot do this: it answered {}", answer.status)
+            format!(
+                "the server does not support this operation (HTTP {})",
+                answer.status
+            )
         }
         _ => format!("the server answered {}", answer.status),
     };

@@ -87,7 +87,7 @@ impl GrpcChannel {
         let path = PathAndQuery::from_static("/Request/request");
         let answer = self.0.unary(Request::new(request), path, PayloadCodec);
         let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
-        let answer = answer.map_err(|_| grpc_connection_error(&"no answer within 10 s"))?;
+        let answer = answer.map_err(|_| grpc_connection_error(&"no response within 10 s"))?;
         Ok(answer
             .map_err(|error| grpc_connection_error(&error))?
             .into_inner())

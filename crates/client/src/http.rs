@@ -47,10 +47,10 @@ pub enum HttpError {
         why: String,
     },
     /// No CA certificates are available to verify the server's certificate.
-    #[error("no CA certificates found: this host trusts no authority")]
+    #[error("no CA certificates found in the system trust store")]
     NoAuthority,
     /// The caller's address rule forbids the address. Nothing was sent.
-    #[error("{server} resolves to {address}, which must not be contacted")]
+    #[error("{server} resolves to {address}, which is a blocked address")]
     Forbidden {
         /// The server, as specified by the caller.
         server: String,
@@ -74,10 +74,10 @@ pub enum HttpError {
         why: String,
     },
     /// The response body is incomplete.
-    #[error("the answer was broken off: {0}")]
+    #[error("the response was interrupted: {0}")]
     Broken(String),
     /// The response body is larger than [`Limits::body_bytes`].
-    #[error("the answer has more than {0} bytes")]
+    #[error("the response has more than {0} bytes")]
     TooLarge(usize),
 }
 
@@ -225,7 +225,7 @@ impl HttpClient {
             Ok(answer) => answer.status() == PROXY_LOGIN_REJECTED,
             Err(error) => error
                 .to_string()
-                .ends_with(&format!("it answered {PROXY_LOGIN_REJECTED}")),
+                .ends_with(&format!("it returned HTTP {PROXY_LOGIN_REJECTED}")),
         };
         if !is_refused {
             return answer;
@@ -260,8 +260,8 @@ impl HttpClient {
         };
         loop {
             let sent = timeout(within, open.try_send_request(request)).await;
-            let sent =
-                sent.map_err(|_| self.no_response_error(format!("no answer within {} s", within.as_secs())))?;
+            let sent = sent
+                .map_err(|_| self.no_response_error(format!("no response within {} s", within.as_secs())))?;
             match sent {
                 Ok(answer) => {
                     self.open = Some(open);
@@ -274,7 +274,7 @@ impl HttpClient {
                     }
                     _ => {
                         return Err(
-                            self.no_response_error(format!("no answer: {}", with_causes(error.error())))
+                            self.no_response_error(format!("no response: {}", with_causes(error.error())))
                         );
                     }
                 },

@@ -172,7 +172,10 @@ impl Client {
         }
         let answer = self.fetch_v3_data(asked).await?;
         if answer.is_none() && self.is_modern {
-            let why = format!("that server cannot do this: it has no endpoint {}", asked.path);
+            let why = format!(
+                "the server does not support this operation: it has no endpoint {}",
+                asked.path
+            );
             return Err(ClientError::Refused(why));
         }
         self.is_old = answer.is_none();
@@ -373,11 +376,11 @@ impl Client {
 }
 
 fn unsupported_error() -> ClientError {
-    ClientError::Refused("that server cannot do this: the operation requires an rnacos server".into())
+    ClientError::Refused("the server does not support this operation: it requires an rnacos server".into())
 }
 
 /// Prefix of every error message for a route that the server does not have.
-const UNSUPPORTED_ERROR_PREFIX: &str = "that server cannot do this";
+const UNSUPPORTED_ERROR_PREFIX: &str = "the server does not support this operation";
 
 impl ClientError {
     /// Whether the server does not have the route, because it is another product or an older version.

@@ -346,7 +346,7 @@ impl Transport {
             Some(token) => self.token = Some(token.to_owned()),
             None => {
                 return Err(ClientError::NotAllowed(format!(
-                    "the login of {name} failed: {}",
+                    "failed to log in as {name}: {}",
                     error_responses::login_failure_reason(&answer)
                 )));
             }

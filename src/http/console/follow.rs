@@ -55,7 +55,7 @@ fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
         )));
     }
     let invalid =
-        |why: &dyn std::fmt::Display| Error::Invalid(format!("invalid list of base entries: {why}"));
+        |why: &dyn std::fmt::Display| Error::Invalid(format!("invalid list of sync base entries: {why}"));
     let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
     let entries = rows.iter().map(|row| row.parse().map_err(|why| invalid(&why)));
     let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));

@@ -167,7 +167,7 @@ impl Admission {
         };
         self.count_rejection(reason);
         Err(Error::Overloaded(format!(
-            "this address has more connections than limit {number} allows: close some connections"
+            "this address has more connections than client limit {number} allows: close some connections"
         )))
     }
 

@@ -99,7 +99,7 @@ pub(super) async fn check_source_site(client: &mut Client, task: &SyncTask, id: 
             namespace_id,
             from: owner,
         }) => wrong(format!(
-            "namespace {namespace_id} of {from} is a read-only copy: follow {owner} instead"
+            "namespace {namespace_id} of {from} is a read-only copy: sync from {owner} instead"
         )),
     }
 }

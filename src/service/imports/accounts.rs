@@ -42,11 +42,11 @@ impl Access {
             // Otherwise the importing user could no longer log in.
             return Ok(ItemImportResult::new(
                 Outcome::Equal,
-                "your own password is not changed",
+                "kept the existing password because you are logged in as this user",
             ));
         }
         let differences = here.map(|_| match is_other {
-            true => "the local password is kept".to_owned(),
+            true => "kept the password that the user has in this cluster".to_owned(),
             false => String::new(),
         });
         let (user, hash) = (it.user.as_str().into(), password.clone());

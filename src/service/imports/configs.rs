@@ -149,13 +149,13 @@ impl Configs {
         }
         let has_history = !it.history.is_empty();
         if has_history && !self.state.has_feature(Feature::ImportedHistory) {
-            notes.push("without its history, which needs feature level 3".to_owned());
+            notes.push("skipped the config history: importing it requires feature level 3".to_owned());
             it.history.clear();
         }
         let dropped = it.limit_history(IMPORTED_HISTORY_MAX);
         if has_history && dropped > 0 {
             notes.push(format!(
-                "without its oldest versions, which are too large ({dropped} skipped)"
+                "skipped the oldest history versions ({dropped}): the history is too large"
             ));
         }
         let history = std::mem::take(&mut it.history);

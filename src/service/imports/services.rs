@@ -85,7 +85,7 @@ impl ServiceRegistry {
             .filter(|here| **here != ComparedServiceSettings::default() || **here == wanted);
         let differences = set.map(|here| match *here == wanted {
             true => String::new(),
-            false => "the local service has different settings".to_owned(),
+            false => "the existing service has different settings".to_owned(),
         });
         let outcome = match options.decide_step(differences) {
             ImportStep::Stay(done) if done.outcome == Outcome::Equal => Outcome::Equal,
@@ -94,7 +94,9 @@ impl ServiceRegistry {
         };
         if outcome != Outcome::Equal && ephemeral && !may_await {
             notes.push(
-                "below feature level 4, its settings are removed after a minute without instances".to_owned(),
+                "the cluster is below feature level 4, so the service settings are removed after a minute \
+                 without instances"
+                    .to_owned(),
             );
         }
         let done = ItemImportResult::new(outcome, notes.join("; "));
@@ -143,7 +145,7 @@ impl ServiceRegistry {
         for (name, cluster) in it.clusters {
             match self.to_cluster_metadata(&name, cluster) {
                 Ok(set) => drop(wanted.clusters.insert(name, set)),
-                Err(error) => notes.push(format!("without the settings of cluster {name}: {error}")),
+                Err(error) => notes.push(format!("skipped the settings of cluster {name}: {error}")),
             }
         }
         Ok((wanted, notes))
@@ -179,7 +181,7 @@ impl ServiceRegistry {
         let here = self.instance(&service, &endpoint).ok();
         let differences = here.map(|here| match *here.instance == instance {
             true => String::new(),
-            false => "the local instance has a different weight, state or metadata".to_owned(),
+            false => "the existing instance has a different weight, state or metadata".to_owned(),
         });
         match options.decide_step(differences) {
             ImportStep::Stay(done) => Ok(done),

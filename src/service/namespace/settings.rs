@@ -112,7 +112,8 @@ impl Services {
             settings.may_differ.extend(change.allowed.iter().cloned());
             if settings.may_differ.len() > ENVIRONMENT_SPECIFIC_KEYS_MAX {
                 return Err(Error::Invalid(format!(
-                    "at most {ENVIRONMENT_SPECIFIC_KEYS_MAX} keys per namespace can be marked as allowed to differ"
+                    "at most {ENVIRONMENT_SPECIFIC_KEYS_MAX} config keys per namespace can be marked as \
+                     environment-specific"
                 )));
             }
             Ok(Some(settings).filter(|settings| *settings != Settings::default()))

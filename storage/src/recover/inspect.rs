@@ -191,13 +191,13 @@ impl fmt::Display for Inspection {
 fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Result {
     write!(
         f,
-        "mark: boot {}, term {}, synced up to entry {} of term {}",
+        "mark: start count {}, term {}, synced up to entry {} of term {}",
         mark.boot, mark.term, mark.synced.id.index, mark.synced.id.term
     )?;
     if let Some(since) = mark.suspicion {
         write!(
             f,
-            "; SUSPECT since boot {since}: acknowledged entries may be missing"
+            "; SUSPECT since start number {since}: acknowledged entries may be missing"
         )?;
     }
     writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })

@@ -187,7 +187,11 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     );
     let base = "/v3/console/rnacos/follow/base";
     row("GET", base, vec![]);
-    row("POST", base, vec![case("", 400, "invalid list of base entries")]);
+    row(
+        "POST",
+        base,
+        vec![case("", 400, "invalid list of sync base entries")],
+    );
     row(
         "PUT",
         base,

@@ -26,7 +26,7 @@ export const ofFollowing: Record<string, string> = {
   'namespace {} does not exist; `rnacos namespace ls` lists the IDs': '命名空间 {1} 不存在，可用 rnacos namespace ls 查看 ID',
   '{} is the display name of a namespace, not its ID; use {}': '{1} 是命名空间的名称而不是 ID，请使用 {2}',
   'the request body is larger than {} bytes: send the entries in batches': '请求体超过 {1} 字节，请分批发送',
-  'invalid list of base entries: {}': '同步基线条目列表无效：{1}',
+  'invalid list of sync base entries: {}': '同步基线条目列表无效：{1}',
   'aliases contains an invalid registry ID': 'aliases 包含无效的注册中心 ID',
   'a name is too long or contains a null character': '名称过长或包含空字符',
   'changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it': '上次同步后仅在目标端修改过；--ignore-base --policy overwrite 可覆盖它',

@@ -10,7 +10,7 @@ use domain::model::validate;
 pub(crate) struct DevCommand {
     /// Publish the configs in a directory of GROUP/DATA_ID files, as written by `config pull`. The default namespace is
     /// public. Can be repeated.
-    #[arg(long, value_name = "[NAMESPACE=]FOLDER", value_hint = ValueHint::DirPath, value_parser = load)]
+    #[arg(long, value_name = "[NAMESPACE=]DIR", value_hint = ValueHint::DirPath, value_parser = load)]
     pub(crate) load: Vec<Load>,
     /// Use two free ports that are 1000 apart, as SDKs require.
     #[arg(long)]

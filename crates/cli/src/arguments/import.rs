@@ -156,7 +156,7 @@ pub(crate) struct Remote {
         help_heading = "Remote registry"
     )]
     pub(crate) remote_token: Option<String>,
-    /// CA certificates (PEM) for verifying the remote registry [default: those that this machine trusts].
+    /// CA certificates (PEM) for verifying the remote registry [default: the system trust store].
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Remote registry")]
     pub(crate) remote_ca_file: Option<PathBuf>,
     /// HTTP proxy for connections to the remote registry.

@@ -36,7 +36,7 @@ pub(crate) struct Server {
     /// that file sets RNACOS_PROTECTED=true, every write requires confirmation, even with --yes.
     #[arg(long, env = "RNACOS_PROFILE", value_name = "NAME", help_heading = "Server")]
     pub(crate) profile: Option<String>,
-    /// CA certificates (PEM) for verifying the server [default: those that this machine trusts].
+    /// CA certificates (PEM) for verifying the server [default: the system trust store].
     #[arg(long, env = "RNACOS_CA_FILE", value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Server")]
     pub(crate) ca_file: Option<PathBuf>,
     /// Client certificate (PEM), for servers that require one.

@@ -179,7 +179,7 @@ async fn open_proxy_tunnel(
         .await
         .map_err(|error| error.to_string())?;
     if !answer.status().is_success() {
-        return Err(format!("it answered {}", answer.status()));
+        return Err(format!("it returned HTTP {}", answer.status()));
     }
     let upgraded = hyper::upgrade::on(answer).await;
     upgraded.map(TokioIo::new).map_err(|error| error.to_string())

@@ -147,7 +147,7 @@ impl Distro {
     pub fn new(me: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
         assert!(
             now_ms >= CLOCK_START_MS,
-            "the node clock must start above any age that peers report"
+            "now_ms must be at least CLOCK_START_MS, so that subtracting an age reported by a peer cannot underflow"
         );
         let mut distro = Distro {
             me,

@@ -104,9 +104,9 @@ impl StoredKind {
             (History, Import | Export) => Copied,
             (History, Promote | Clone | CopyOperation::Follow) => Named("the target keeps its own history"),
             (Prompt | Skill, Import | Export | Promote | CopyOperation::Follow) => Copied,
-            (Prompt | Skill, Clone) => {
-                Named("clone copies only the selected configs; use `rnacos config promote` to copy these")
-            }
+            (Prompt | Skill, Clone) => Named(
+                "clone copies only the selected configs; use `rnacos config promote` to copy prompts and skills",
+            ),
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
             (Service, CopyOperation::Follow) => Named("each registry keeps its own"),
             (Service | Instance, Promote | Clone) => Named("each namespace has its own services"),

@@ -47,15 +47,14 @@ pub enum Warning {
     NoAdministrator,
     /// The required permissions expire before the scheduled time.
     #[error(
-        "the permissions of the user who scheduled this proposal, or of an approver, expire before the scheduled \
-         time: API tokens expire, and SSO and LDAP roles are valid for 30 days after a login. Log in again before \
-         that time, or schedule an earlier time"
+        "the permissions of an approver or the scheduling user expire before the scheduled time. API tokens expire; \
+         SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time"
     )]
     RightsEnd,
     /// The proposal builds on the proposal with this ID.
     #[error(
         "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
-         fail if it fails"
+         fail if that one fails"
     )]
     After(u64),
 }

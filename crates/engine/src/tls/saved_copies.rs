@@ -32,7 +32,8 @@ pub(super) fn store(copy: &Path, contents: &[NamedFileContent]) {
     }
     if let Err(error) = replace(copy, &encoded) {
         warn!(
-            "failed to write {} ({error}): this server will fail to start if a renewed certificate is invalid",
+            "failed to save a fallback copy of the TLS files to {} ({error}): this server will fail to start if a \
+             renewed certificate is invalid",
             copy.display()
         );
     }

@@ -27,10 +27,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     let mut streamed = match transport.stream(BACKUP_ROUTE_PATH, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(answer) => {
-            let why = format!(
-                "cannot download from r-nacos; it gives no backup: {}",
-                answer.body_text()
-            );
+            let why = format!("failed to download a backup from r-nacos: {}", answer.body_text());
             return Err(ClientError::Refused(why));
         }
     };
