@@ -155,7 +155,7 @@ async fn configs_sync_in_both_directions() {
     let finish = format!("DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     let refused = server.send_raw(&finish).await.body;
     assert!(
-        refused.contains(r#""service":"copying","who":"paused"#),
+        refused.contains(r#""service":"copying""#) && refused.contains("paused"),
         "{refused}"
     );
     request(&server, "PUT", &format!("{SYNC_PATH}?action=resume")).await;

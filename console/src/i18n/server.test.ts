@@ -11,7 +11,7 @@ const SHOWN = [
   'src/api_code.rs',
   'src/http',
   'src/service',
-  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'state/rows/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
+  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'state/reader/proposal.rs', 'state/rows/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
   'crates/engine/src/capacity/usage.rs',
   'crates/engine/src/error.rs',
   'crates/engine/src/consensus/handle.rs',

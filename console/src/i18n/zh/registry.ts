@@ -76,7 +76,7 @@ export const registry: Record<string, string> = {
   'rnacos cannot import them from r-nacos': 'rnacos 不支持',
   'not supported by this version of rnacos': '此版本无法识别',
   'tag gray versions, and beta versions without a stable version': '按标签的灰度版本，以及没有正式配置的 Beta 版本',
-  'gray versions without a stable version in {} ({})': '{1} 中没有正式配置的灰度版本（{2}）',
+  'variants of {} without a formal config ({})': '{1} 中没有正式配置的灰度版本（{2}）',
   'config attributes use, effect and schema': '配置的 use、effect 和 schema',
   'namespaces that are in use but were never created': '未经创建的命名空间',
   "the source's API returns only one version per request": '其接口只能逐条读取',
