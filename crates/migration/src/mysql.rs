@@ -10,10 +10,10 @@ use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Opts, OptsBuilder, Row};
 use tokio::sync::mpsc::Sender;
 
-use self::rows::{attributes, content, is_enabled, text, variant_of_table};
+use self::rows::{attributes, content, is_enabled, parse_gray_rule, string_column};
 pub use self::zone::Zone;
 use crate::item::{
-    Config, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User, Variant,
+    Config, GrayVersionItem, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
     default_as_empty, default_as_public,
 };
 use crate::source::{Result, SourceError};
@@ -110,9 +110,12 @@ impl Reader<'_> {
 
     async fn namespaces(&mut self) -> Result<()> {
         for row in self.table("tenant_info").await?.unwrap_or_default() {
-            let id = default_as_empty(&text(&row, "tenant_id")).to_owned();
+            let id = default_as_empty(&string_column(&row, "tenant_id")).to_owned();
             if !id.is_empty() {
-                let (name, description) = (text(&row, "tenant_name"), text(&row, "tenant_desc"));
+                let (name, description) = (
+                    string_column(&row, "tenant_name"),
+                    string_column(&row, "tenant_desc"),
+                );
                 self.emit(Item::Namespace(Namespace {
                     id,
                     name,
@@ -133,9 +136,9 @@ impl Reader<'_> {
         };
         for row in rows {
             let name = name_from_row(&row);
-            let found = match variant_of_table(table, &row) {
+            let found = match parse_gray_rule(table, &row) {
                 Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => match content(&row) {
-                    Ok(content) => SourceEvent::Item(Item::Variant(Box::new(Variant {
+                    Ok(content) => SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
                         variant,
                         rule,
                         config: Config {
@@ -145,7 +148,7 @@ impl Reader<'_> {
                             ..Config::default()
                         },
                     }))),
-                    Err(why) => SkippedItem::failed(format!("variant {variant} of {name}"), why),
+                    Err(why) => SkippedItem::failure_event(format!("variant {variant} of {name}"), why),
                 },
                 Ok(_) => continue,
                 Err(why) => SkippedItem::skip_event(format!("a gray version of {name}"), why),
@@ -159,7 +162,8 @@ impl Reader<'_> {
     /// their contents.
     async fn resources(&mut self) -> Result<()> {
         for row in self.table("ai_resource").await?.unwrap_or_default() {
-            let [kind, namespace, name] = ["type", "namespace_id", "name"].map(|column| text(&row, column));
+            let [kind, namespace, name] =
+                ["type", "namespace_id", "name"].map(|column| string_column(&row, column));
             let what = format!("{kind} {}/{name}", default_as_public(&namespace));
             let why = match domain::ai::resource::Kind::parse(&kind) {
                 Some(_) => "the database table does not contain the content; import it from the Nacos URL",
@@ -172,9 +176,9 @@ impl Reader<'_> {
 
     async fn accounts(&mut self) -> Result<()> {
         for row in self.table("users").await?.unwrap_or_default() {
-            let user = text(&row, "username");
+            let user = string_column(&row, "username");
             if is_enabled(&row) {
-                let password = text(&row, "password");
+                let password = string_column(&row, "password");
                 self.emit(Item::User(User { user, password })).await?;
             } else {
                 self.emit(SkippedItem::skip_event(
@@ -185,14 +189,14 @@ impl Reader<'_> {
             }
         }
         for row in self.table("roles").await?.unwrap_or_default() {
-            let (role, user) = (text(&row, "role"), text(&row, "username"));
+            let (role, user) = (string_column(&row, "role"), string_column(&row, "username"));
             self.emit(Item::Role(Role { role, user })).await?;
         }
         for row in self.table("permissions").await?.unwrap_or_default() {
             self.emit(Item::Permission(Permission {
-                role: text(&row, "role"),
-                resource: text(&row, "resource"),
-                action: text(&row, "action"),
+                role: string_column(&row, "role"),
+                resource: string_column(&row, "resource"),
+                action: string_column(&row, "action"),
             }))
             .await?;
         }
@@ -202,9 +206,9 @@ impl Reader<'_> {
 
 fn name_from_row(row: &Row) -> Name {
     Name::new(
-        &text(row, "tenant_id"),
-        &text(row, "group_id"),
-        &text(row, "data_id"),
+        &string_column(row, "tenant_id"),
+        &string_column(row, "group_id"),
+        &string_column(row, "data_id"),
     )
 }
 

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::run::{run, started, try_run};
+use super::run::{run, start_node_in_temp_dir, try_run};
 use support::ports;
 use support::wait::wait_until_blocking;
 
@@ -101,7 +101,7 @@ impl Database {
 #[test]
 fn nacos_database_is_imported_completely() {
     let database = Database::start();
-    let (dir, node) = started();
+    let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     let url = format!("mysql://nacos:se%20cret%401@127.0.0.1:{}/nacos", database.port);
     let output = try_run(dir, &["import", "mysql", &url, "--json"]);

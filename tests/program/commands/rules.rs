@@ -157,7 +157,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
 /// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
 const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
-    permission list, cluster status, completions, man";
+    permission list, cluster status, completions, man, version";
 
 #[test]
 fn commands_without_effect_fail() {

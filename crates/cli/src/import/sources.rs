@@ -148,14 +148,7 @@ impl ImportOrigin {
             }
             #[cfg(feature = "mysql")]
             ImportOrigin::Mysql(url, login, zone) => {
-                migration::mysql::read(
-                    url,
-                    remote_credentials.clone(),
-                    zone.clone(),
-                    engine::clock::wall_ms(),
-                    &out,
-                )
-                .await
+                migration::mysql::read(url, login.clone(), zone.clone(), engine::clock::wall_ms(), &out).await
             }
             ImportOrigin::File(path) => {
                 let path = path.clone();

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use mysql_async::Row;
 use mysql_async::prelude::Queryable as _;
 
-use super::rows::{attributes, change, content, text};
-use super::{Reader, mysql_error, name};
+use super::rows::{attributes, content, parse_past_change, string_column};
+use super::{Reader, mysql_error, name_from_row};
 use crate::item::{Config, HISTORY_BYTES_MAX, Item, Name, PastChange, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::Result;
@@ -69,8 +69,8 @@ impl Reader<'_> {
     async fn tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
         let mut tags: BTreeMap<Name, Vec<String>> = BTreeMap::new();
         for row in self.table("config_tags_relation").await?.unwrap_or_default() {
-            let tags = tags.entry(name(&row)).or_default();
-            let tag = text(&row, "tag_name");
+            let tags = tags.entry(name_from_row(&row)).or_default();
+            let tag = string_column(&row, "tag_name");
             // Tags in the default namespace are also stored twice.
             if !tags.contains(&tag) {
                 tags.push(tag);
@@ -87,10 +87,11 @@ impl Reader<'_> {
                 let place = ConfigRows {
                     id: number_column(&row, "id"),
                     bytes: number_column(&row, "bytes") as usize,
-                    is_public: text(&row, "tenant_id") == "public",
+                    is_public: string_column(&row, "tenant_id") == "public",
                     ..ConfigRows::default()
                 };
-                let known: &mut ConfigRows = found.entry(name(&row)).or_insert_with(|| place.clone());
+                let known: &mut ConfigRows =
+                    found.entry(name_from_row(&row)).or_insert_with(|| place.clone());
                 if place.is_public {
                     *known = place;
                 }
@@ -100,7 +101,7 @@ impl Reader<'_> {
         let found = self
             .connection
             .query_fold(HISTORY_LIST_QUERY, found, |mut found, row: Row| {
-                match found.get_mut(&name(&row)) {
+                match found.get_mut(&name_from_row(&row)) {
                     Some(place) if place.changes.len() < CHANGES_MAX => {
                         place.changes.push(number_column(&row, "nid"))
                     }
@@ -131,11 +132,11 @@ impl Reader<'_> {
         let sizes = self.read_change_sizes(&places).await?;
         let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
         for row in rows {
-            let name = name(&row);
+            let name = name_from_row(&row);
             let content = match content(&row) {
                 Ok(content) => content,
                 Err(why) => {
-                    self.emit(SkippedItem::failed(format!("config {name}"), why))
+                    self.emit(SkippedItem::failure_event(format!("config {name}"), why))
                         .await?;
                     continue;
                 }
@@ -208,7 +209,10 @@ impl Reader<'_> {
                 join_ids(part)
             );
             for row in self.rows(query).await? {
-                changes.entry(name(&row)).or_default().extend(change(&row));
+                changes
+                    .entry(name_from_row(&row))
+                    .or_default()
+                    .extend(parse_past_change(&row));
             }
         }
         wanted.clear();

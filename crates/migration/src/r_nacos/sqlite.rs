@@ -42,7 +42,7 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
             string_column(row, 2)?,
         ]
         .join("\u{2}");
-        records.take("T_CONFIG", key.as_bytes(), &config.encode_to_vec(), each)
+        records.convert_record("T_CONFIG", key.as_bytes(), &config.encode_to_vec(), each)
     })?;
     for_each_row(&database, NAMESPACES_QUERY, |row| {
         let namespace = Namespace {
@@ -50,16 +50,16 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
             name: string_column(row, 1)?,
             kind: String::new(),
         };
-        records.take("T_NAMESPACE", b"", &namespace.encode_to_vec(), each)
+        records.convert_record("T_NAMESPACE", b"", &namespace.encode_to_vec(), each)
     })?;
     let mut users = 0;
     for_each_row(&database, USERS_QUERY, |row| {
         users += 1;
         let user = user(row)?;
-        records.take("T_USER", user.name.as_bytes(), &user.encode_to_vec(), each)
+        records.convert_record("T_USER", user.name.as_bytes(), &user.encode_to_vec(), each)
     })?;
     if users == 0 {
-        each(SkippedItem::failed(
+        each(SkippedItem::failure_event(
             "users",
             "the file contains no users, so it is incomplete: r-nacos `data-to-sqlite` drops everything after a \
              config that reaches 2 MiB including its history. Configs may also be missing; import the transfer file \
