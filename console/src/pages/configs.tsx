@@ -367,6 +367,10 @@ function Marked({ text, part }: { text: string; part: string }) {
 function NewConfig({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
+  const [dataId, setDataId] = useState('');
+  /** Until the user selects a type, it follows the extension of the Data ID. */
+  const [selected, setSelected] = useState<string | null>(null);
+  const byExtension = TYPES.find(type => dataId.toLowerCase().replace(/\.txt$/, '.text').endsWith(`.${type}`));
   return (
     <FormDialog
       title={t('New config')}
@@ -382,10 +386,10 @@ function NewConfig({ onClose }: { onClose: () => void }) {
         <input name="group" required defaultValue="DEFAULT_GROUP" pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
       </Field>
       <Field name={t('Data ID')} help={t('The name that applications request, such as shop.yaml.')}>
-        <input name="dataId" required autoFocus pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
+        <input name="dataId" required autoFocus onChange={event => setDataId(event.target.value)} pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
       </Field>
       <Field name={t('Type')}>
-        <select name="type" defaultValue="yaml">
+        <select name="type" value={selected ?? byExtension ?? 'yaml'} onChange={event => setSelected(event.target.value)}>
           {TYPES.map(type => (
             <option key={type}>{type}</option>
           ))}

@@ -70,7 +70,7 @@ export function ServicePage() {
         ]}
       />
       <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
-      {sinceMs !== undefined && <Cause service={service} sinceMs={sinceMs} />}
+      {sinceMs !== undefined && <Cause linksChanges service={service} sinceMs={sinceMs} />}
       {instances.data?.totalCount === 0 && <WhenLost service={service} />}
       {tab === 'callers' && <WhoCalls service={service} instances={all} />}
       {tab === 'changes' && <Changes service={service} />}

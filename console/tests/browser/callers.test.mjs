@@ -66,3 +66,14 @@ test('the changes of a service stand with it', async () => {
   await page.getByText('Service created').filter({ visible: true }).waitFor();
   assert.deepEqual(wrong, []);
 });
+
+test('a failing service without a suspect links to the preceding config changes', async () => {
+  await at.server.publish('unrelated.yaml', 'url: a');
+  await at.server.register('checkout', '10.9.0.2', { healthy: false });
+  const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/checkout');
+  await page.getByText('checkout is not known to use them.').waitFor();
+  await page.getByRole('link', { name: 'Show config changes' }).click();
+  await page.getByRole('link', { name: 'unrelated.yaml' }).waitFor();
+  assert.equal(await page.getByRole('row', { name: /Service created/ }).count(), 0);
+  assert.deepEqual(wrong, []);
+});

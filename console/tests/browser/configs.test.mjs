@@ -133,6 +133,7 @@ releasing('some clients get another text', async () => {
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^canary: true/);
   assert.match(await read({}), /^line0/);
   await page.getByRole('button', { name: 'Stop gray release…' }).click();
+  await page.getByRole('dialog').getByLabel('Stable version').getByText('line0').waitFor();
   await release(page, 'Stop gray release');
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^line0/);
   assert.deepEqual(wrong, []);
@@ -347,5 +348,38 @@ test('the list remembers its namespace, and a name that was used as an ID is mar
   await shoot(page, 'unknown-namespace');
   await page.getByRole('link', { name: 'Open in store' }).click();
   await page.getByRole('heading', { name: 'Publish to Shop', exact: true }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('the type of a new config follows its Data ID until the user selects one', async () => {
+  const { page, wrong } = await visit(at, 'configs');
+  await page.getByRole('button', { name: 'New config' }).first().click();
+  const [dataId, type] = ['Data ID', 'Type'].map(label => page.getByRole('dialog').getByLabel(label));
+  for (const [name, expected] of [['a.properties', 'properties'], ['a.yml', 'yaml'], ['a.TXT', 'text'], ['a', 'yaml']]) {
+    await dataId.fill(name);
+    assert.equal(await type.inputValue(), expected, name);
+  }
+  await type.selectOption('xml');
+  await dataId.fill('a.json');
+  assert.equal(await type.inputValue(), 'xml');
+  assert.deepEqual(wrong, []);
+});
+
+test('a draft after a publish is marked as unpublished, and its review keeps the focus', async () => {
+  await at.server.publish('twice.yaml', 'size: 1', { type: 'yaml' });
+  const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/twice.yaml');
+  const add = async () => {
+    await page.getByLabel('Content of twice.yaml').click();
+    await page.keyboard.press('Control+End');
+    await page.keyboard.type('0');
+  };
+  const unpublished = page.getByText('Your later changes are not published yet.');
+  await add();
+  await published(page);
+  assert.equal(await unpublished.count(), 0);
+  await add();
+  await unpublished.waitFor();
+  await page.keyboard.press('Control+Enter');
+  await page.getByRole('radio', { name: 'Diff' }).and(page.locator(':focus')).waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -186,7 +186,7 @@ export const access: Record<string, string> = {
   '{{count}} roles': '{{count}} 个角色',
   'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.': '管理员拥有全部权限。存在审批规则时，此操作会按紧急操作审计并通知。',
   'Select a namespace': '请选择命名空间',
-  'Applies to all its configs, services and AI entries, through a role such as prod-read.': '对其中的全部配置、服务和 AI 资源生效，通过 prod-read 这样的角色授予。',
+  'Applies to all configs, services and AI entries in the namespace, through a role named after it.': '对该命名空间的全部配置、服务和 AI 资源生效，通过以该命名空间命名的角色授予。',
   'The role {{name}} exists with other permissions. Select a role instead.': '角色 {{name}} 已存在且权限不同。请改为选择角色。',
   'Grant access to {{name}}': '为 {{name}} 授权',
   'Grant access': '授权',

@@ -119,6 +119,8 @@ export const configs: Record<string, string> = {
   'A newer version was published after you started it.': '开始编辑后，已有其他内容发布。',
   'Merge changes': '合并两份修改',
   'Use my changes': '采用我的修改',
+  'Use published changes': '采用已发布的修改',
+  'Your later changes are not published yet.': '你之后的修改尚未发布。',
   'Use changes by {{user}}': '采用 {{user}} 的修改',
   'Search content': '搜索配置内容',
   'Reverted to the previous version. Your changes are kept as a draft.': '已重新发布之前的内容。你的修改保留为草稿。',

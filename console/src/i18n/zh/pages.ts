@@ -44,6 +44,8 @@ export const pages: Record<string, string> = {
   'There were no changes or service outages.': '没有变更，也没有服务失去最后一个实例。',
   'No instances. Callers get an empty list.': '没有实例：调用方会得到空列表。',
   'Differs from all other namespaces': '其他命名空间没有相同内容',
+  'Configs in this namespace were changed in the {{minutes}} minutes before the failure. {{name}} is not known to use them.': '故障前 {{minutes}} 分钟内，此命名空间有配置被修改。尚不确定 {{name}} 是否使用这些配置。',
+  'Show config changes': '查看配置变更',
   'No changes yet': '没有人变更过',
   'No subscribers. Clients that query without subscribing are not listed.': '没有订阅者。不订阅而只查询的客户端不在列表中。',
   none: '无',

@@ -39,7 +39,7 @@ export function AccessFields({ scopes, roleHelp }: { scopes: [Scope, ...Scope[]]
               <NamespaceOptions of={namespaces.data} />
             </select>
           </Field>
-          <Field name={t('Access level')} help={t('Applies to all its configs, services and AI entries, through a role such as prod-read.')}>
+          <Field name={t('Access level')} help={t('Applies to all configs, services and AI entries in the namespace, through a role named after it.')}>
             <select name="action">
               <option value="r">{t('read')}</option>
               <option value="rw">{t('read and write')}</option>

@@ -13,16 +13,17 @@ export interface Sent extends Released {
   change: Change;
 }
 
-export function Arrived({ sent: { change, release, warnings = [] }, onUndone }: { sent: Sent; onUndone: () => unknown }) {
+/** `hasDraft`: the user has edited the config again. */
+export function Arrived({ sent: { change, release, warnings = [] }, hasDraft, onUndone }: { sent: Sent; hasDraft: boolean; onUndone: () => unknown }) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const place = useNamespaceName()(change.namespaceId);
   const gray = grayKeyOf(change);
   return (
-    <div className={`note ${warnings.length > 0 ? 'warn' : 'good'}`} role="status" ref={intoSight}>
+    <div className={`note ${warnings.length > 0 ? 'warn' : hasDraft ? '' : 'good'}`} role="status" ref={intoSight}>
       <p>
         <strong>{gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}</strong> <Arrival targets={[change]} />{' '}
-        {warnings.map(one => sentence(inOwnWords(one))).join(' ')}
+        {warnings.map(one => sentence(inOwnWords(one))).join(' ')} {hasDraft && <strong>{t('Your later changes are not published yet.')}</strong>}
       </p>
       {change.before && <UndoButton made={{ release, changes: [change] }} onUndone={onUndone} />}
     </div>

@@ -162,7 +162,10 @@ function Draft({ name, published, gray, addition }: DraftProps) {
 
   const tools = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (shows) intoSight(tools.current);
+    if (!shows) return;
+    intoSight(tools.current);
+    // The diff replaces the editor, which may have had the focus.
+    if (document.activeElement?.matches('body, .cm-content')) tools.current?.querySelector<HTMLElement>('[name=view]:checked')?.focus({ preventScroll: true });
   }, [shows]);
 
   useEffect(() => {
@@ -200,7 +203,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                   setTaken(whose);
                 }}
               >
-                {whose === 'mine' ? t('Use my changes') : t('Use changes by {{user}}', { user: theirs.user })}
+                {whose === 'mine' ? t('Use my changes') : theirs.user === user ? t('Use published changes') : t('Use changes by {{user}}', { user: theirs.user })}
               </button>
             ))}
         </div>
@@ -215,7 +218,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           </button>
         </div>
       )}
-      {publishing.sent && <Arrived sent={publishing.sent} onUndone={publishing.onUndone} />}
+      {publishing.sent && <Arrived sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={intoSight}>
           <p>{t('Reverted to the previous version. Your changes are kept as a draft.')}</p>

@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, get } from '../../api';
+import { targetOf } from '../../lib/acts';
 import { isBack, wayBack } from '../../lib/back';
 import { findSuspect } from '../../lib/cause';
 import { ACTIVITY } from '../../lib/happened';
@@ -31,9 +32,11 @@ interface Failing {
   sinceMs: number;
   /** The configs that its last instance has read, if it has none any more. */
   read?: ConfigName[];
+  /** Without a suspect, links to the config changes that preceded the failure. */
+  linksChanges?: boolean;
 }
 
-export function Cause({ service, sinceMs, read: remembered }: Failing) {
+export function Cause({ service, sinceMs, read: remembered, linksChanges }: Failing) {
   const { t } = useTranslation();
   const seesConfigs = useRights().any('r', 'config');
   const [asked, setAsked] = useState<'difference' | 'back' | null>(null);
@@ -61,6 +64,18 @@ export function Cause({ service, sinceMs, read: remembered }: Failing) {
     refetchInterval: 30_000,
     retry: false,
   });
+  const { namespaceId } = service;
+  if (linksChanges && suspect === null && changes.data?.items.some(one => targetOf(one).config?.namespaceId === namespaceId)) {
+    const filters = new URLSearchParams({ kind: 'configs', namespaceId, from: String(sinceMs - BEFORE_MS), to: String(sinceMs + AFTER_MS) });
+    return (
+      <div className="note">
+        <p>{t('Configs in this namespace were changed in the {{minutes}} minutes before the failure. {{name}} is not known to use them.', { minutes: BEFORE_MS / MINUTE_MS, name: service.serviceName })}</p>
+        <Link className="button" to={`/activity?${filters}`}>
+          {t('Show config changes')}
+        </Link>
+      </div>
+    );
+  }
   if (!row || !config) return null;
   const isRolledBack = !!way.data && way.data.later > 0 && isBack(way.data);
   const user = row.user || row.address;

@@ -43,7 +43,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
           {t('The last instance was not deregistered. The application crashed or cannot reach the cluster.')} <LastInstance of={last} />
         </p>
       </div>
-      <Cause service={service} sinceMs={last.atMs} read={last.configs} />
+      <Cause linksChanges service={service} sinceMs={last.atMs} read={last.configs} />
     </>
   );
 }

@@ -39,7 +39,12 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
     queryKey: ['arrival', watched],
     queryFn: () => Promise.all(watched.map(async ({ name, grayName }) => spreadOf(await listenersOf(name), grayName))),
     // A client that is late after some seconds may stay so.
-    refetchInterval: ({ state }) => (state.data?.every(isComplete) ? false : state.dataUpdateCount < 10 ? 1_000 : 5_000),
+    refetchInterval: ({ state }) => {
+      const isEarly = state.dataUpdateCount < 10;
+      // An HTTP client is not listed between the notification and its next poll.
+      const mayReturn = isEarly && state.data?.some((one, at) => one.all === 0 && watched[at]?.grayName);
+      return state.data?.every(isComplete) && !mayReturn ? false : isEarly ? 1_000 : 5_000;
+    },
     gcTime: 0,
   });
   const [first] = targets;

@@ -11,7 +11,7 @@ import { sentence, tidy } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { useIsRefused } from '../../lib/namespaces';
 import { part } from '../../lib/part';
-import { isUsualPriority, nameOf, grayVersionsOf } from '../../lib/published';
+import { isUsualPriority, nameOf, newest, grayVersionsOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/release';
 import '../../styles/release.css';
@@ -106,6 +106,22 @@ export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]
   );
 }
 
+function ChangeDiff({ change }: { change: Change }) {
+  const { t } = useTranslation();
+  return <Diff before={withReturnsMarked(change.before?.content ?? '')} after={withReturnsMarked(change.after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('After')]} />;
+}
+
+/** The clients of a stopped gray release get the stable version, so the diff is against that, if there is one. */
+function BackToStable({ change }: { change: Change }) {
+  const { t } = useTranslation();
+  const { data: stable, isPending } = useQuery({ queryKey: ['stable version', nameOf(change)], queryFn: () => newest(nameOf(change)), gcTime: 0, retry: false });
+  if (isPending) return <div className="editor" />;
+  if (!stable) return <ChangeDiff change={change} />;
+  const gray = change.before?.content ?? '';
+  if (gray === stable.content) return <p className="second">{t('The content is unchanged.')}</p>;
+  return <Diff before={withReturnsMarked(gray)} after={withReturnsMarked(stable.content)} type={typeOf(change)} labels={[t('Published now'), t('Stable version')]} />;
+}
+
 function One({ change, all, issue, isShown }: { change: Change; all: readonly Change[]; issue: SyntaxIssue | null | undefined; isShown: boolean }) {
   const { t } = useTranslation();
   const who = useGrayScope();
@@ -146,9 +162,7 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
       ) : (
         // The end of a gray version beside another change of its config would show the same lines twice.
         (after || !gray || siblings.length === 1) && (
-          <Suspense fallback={<div className="editor" />}>
-            <Diff before={withReturnsMarked(before?.content ?? '')} after={withReturnsMarked(after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('After')]} />
-          </Suspense>
+          <Suspense fallback={<div className="editor" />}>{gray && !after ? <BackToStable change={change} /> : <ChangeDiff change={change} />}</Suspense>
         )
       )}
     </section>
