@@ -47,7 +47,7 @@ impl<'a> ConfigChange<'a> {
     }
 
     /// The change as JSON, with the field names of a publish request.
-    pub(super) fn to_json(&self) -> Value {
+    pub(super) fn to_json(self) -> Value {
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
         if let Some(new) = &self.new {
             fields.push(("content", new.content));
@@ -82,7 +82,7 @@ impl Client {
         if self.is_old {
             return Ok(false);
         }
-        let changes = Value::from_iter(changes.iter().map(ConfigChange::to_json)).to_string();
+        let changes = Value::from_iter(changes.iter().copied().map(ConfigChange::to_json)).to_string();
         let mut params = vec![("namespaceId", namespace), ("changes", changes.as_str())];
         if !message.is_empty() {
             params.push(("changeMessage", message));
