@@ -215,7 +215,7 @@ async fn all_proposal_effects_are_shown() {
         &format!("put a {} --at 2099-01-01T02:00Z", file.path().display()),
     );
     let id = proposed
-        .split(['#', ';', ' ', ')', ','])
+        .split([';', ' '])
         .find_map(|word| word.parse::<u64>().ok())
         .expect("a number");
     let shown = site.run(&site.wanda, &format!("proposals {id}"));

@@ -13,7 +13,7 @@ pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) 
         .iter()
         .map(|id| format!(", {id}"))
         .collect();
-    let number = released.proposal.map(|id| format!(" (proposal {id}{more})"));
+    let number = released.proposal.map(|id| format!(" as proposal {id}{more}"));
     let when = route
         .at_ms
         .map(|at_ms| format!("; scheduled for {} UTC", format_date_time(at_ms)));
