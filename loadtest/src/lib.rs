@@ -23,7 +23,7 @@
 //! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
 //! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
-//!   ([`relay`]).
+//!   ([`relay`]); [`growth`]: costs as the number of configs grows.
 
 mod baseline_grpc;
 mod baseline_push;
@@ -40,6 +40,7 @@ pub mod figures;
 pub mod fleet;
 pub mod follow;
 pub mod footprint;
+pub mod growth;
 pub mod grpc;
 mod grpc_work;
 pub mod http;

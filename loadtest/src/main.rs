@@ -23,6 +23,7 @@ mod capacity_cli;
 mod cluster_cli;
 mod dns_cli;
 mod follow_cli;
+mod growth_cli;
 mod instructions_cli;
 mod logins_cli;
 mod naming_cli;
@@ -65,6 +66,8 @@ enum Command {
     Tools(ToolsArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
+    /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
+    Growth(growth_cli::GrowthArguments),
     /// Count the instructions per publish with valgrind, and compare servers.
     Instructions(instructions_cli::InstructionsArguments),
     /// Sync with another registry, and measure the initial sync, propagation delays and resource usage.
@@ -291,6 +294,7 @@ fn main() -> anyhow::Result<()> {
             Command::Idle(idle) => Box::pin(run_idle(idle)).await,
             Command::Tools(tools) => Box::pin(run_tools(tools)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
+            Command::Growth(growth) => Box::pin(growth_cli::growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
