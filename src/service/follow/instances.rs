@@ -187,7 +187,7 @@ impl SyncedKind for RemoteServices {
         }
         let total = self.tallies.total();
         let removing = follower
-            .execute_plans(&mut tools.pool, plans, total, confirmed)
+            .execute_plans(&mut tools.pool, plans, &ours, total, confirmed)
             .await?;
         let mut report = follower.report();
         report.copies_here = total.copies;

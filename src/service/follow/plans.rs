@@ -27,11 +27,12 @@ type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
 type InstanceSyncRecordChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
 
 impl SyncWorker {
-    /// Executes plans. `total` counts all services. Returns the pending removals.
+    /// Executes plans. `compared` has the local instances from which each was computed. `total` counts all services. Returns the pending removals.
     pub(super) async fn execute_plans(
         &self,
         pool: &mut RemoteClientPool,
         mut plans: Vec<(ServiceKey, SyncPlan)>,
+        compared: &BTreeMap<ServiceKey, LocalInstances>,
         total: InstanceCounts,
         confirmed: Option<u64>,
     ) -> Result<PendingRemovals> {
@@ -44,7 +45,7 @@ impl SyncWorker {
         let removing = self.filter_removals(&mut plans, total, confirmed);
         let mut copies = Vec::new();
         for (service, plan) in &mut plans {
-            match self.apply_local_changes(service, plan).await {
+            match self.apply_local_changes(service, plan, &compared[service]).await {
                 Ok(()) => copies.extend(
                     plan.copies
                         .drain(..)
@@ -112,21 +113,50 @@ impl SyncWorker {
         removing
     }
 
-    async fn apply_local_changes(&self, service: &ServiceKey, plan: &SyncPlan) -> Result<()> {
+    /// Applies the local changes of a plan that was computed from `compared`. A persistent instance that was edited or
+    /// deleted since then is left to the next comparison, because the plan would undo that change.
+    async fn apply_local_changes(
+        &self,
+        service: &ServiceKey,
+        plan: &SyncPlan,
+        compared: &LocalInstances,
+    ) -> Result<()> {
         let (registry, caller) = (&self.parts.registry, Caller::registry_sync());
+        let is_outdated = |at: &Endpoint| {
+            let current = registry
+                .discovery
+                .with_registry(|registry, _| registry.effective_persistent(service, at));
+            current != compared.effective_persistent(at)
+        };
+        let (mut health, mut outdated) = (Vec::new(), BTreeSet::new());
         for (at, stored) in &plan.stored {
-            let instance = (*stored.instance).clone();
-            let done =
-                registry.register_persistent(service.clone(), at.clone(), instance, stored.healthy, &caller);
-            done.await?;
+            if compared.effective_persistent(at).as_ref() == Some(&stored.instance) {
+                health.push((service.clone(), at.clone(), stored.healthy));
+            } else if is_outdated(at) {
+                outdated.insert(at);
+            } else {
+                let instance = (*stored.instance).clone();
+                let done = registry.register_persistent(
+                    service.clone(),
+                    at.clone(),
+                    instance,
+                    stored.healthy,
+                    &caller,
+                );
+                done.await?;
+                self.record_progress(SyncLoopKind::Instances);
+            }
+        }
+        if !health.is_empty() {
+            registry.store_health(&health, &caller).await?;
             self.record_progress(SyncLoopKind::Instances);
         }
-        for (at, patch) in &plan.patches {
+        for (at, patch) in plan.patches.iter().filter(|(at, _)| !outdated.contains(at)) {
             let done = registry.patch_instance(service.clone(), at.clone(), patch.clone(), &caller);
             done.await?;
         }
         for (side, at, _) in &plan.removed {
-            if *side == Side::Ours {
+            if *side == Side::Ours && !is_outdated(at) {
                 let done = registry.deregister_persistent(service.clone(), at.clone(), &caller);
                 done.await?;
             }

@@ -454,6 +454,28 @@ impl ServiceRegistry {
         }
     }
 
+    /// Stores the health of persistent instances. Instances that no longer exist are skipped.
+    ///
+    /// # Errors
+    /// As for any write.
+    pub(in crate::service) async fn store_health(
+        &self,
+        changes: &[(ServiceKey, Endpoint, bool)],
+        caller: &Caller,
+    ) -> Result<()> {
+        for batch in changes.chunks(NAMING_BATCH_MAX) {
+            match self
+                .log
+                .propose(caller, Command::Naming(NamingCommand::Health(batch.to_vec())))
+                .await?
+            {
+                Outcome::NamingChanged(_) => {}
+                other => return Err(unexpected_outcome_error(other)),
+            }
+        }
+        Ok(())
+    }
+
     pub(super) async fn put_overrides(
         &self,
         service: &ServiceKey,

@@ -59,7 +59,7 @@ class RoundTrip:
             # An export lists the whole service for each instance, so one large service would be slow.
             service = SERVICE if port <= INSTANCES_PER_SERVICE else f"constant-{(port - 1) // INSTANCES_PER_SERVICE}"
             key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": service}
-            # The port is closed. Storing the failed health checks makes the first pass of `follow` slow.
+            # The port is closed, so the first pass of `follow` copies many failed health checks.
             self.nacos.ask("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)

@@ -33,6 +33,12 @@ impl LocalInstances {
             None => Arc::clone(registered),
         }
     }
+
+    /// The persistent instance at an endpoint, with its operator overrides applied.
+    pub fn effective_persistent(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+        let stored = self.persistent.get(endpoint)?;
+        Some(self.with_overrides(endpoint, &stored.instance))
+    }
 }
 
 /// Combines a client's instance with the instance synced from the remote registry at the same endpoint. An instance
@@ -92,6 +98,16 @@ impl Registry {
         }
         sides.overrides.clone_from(&service.overlay.instances);
         sides
+    }
+
+    /// The current value of [`LocalInstances::effective_persistent`] for one endpoint.
+    pub fn effective_persistent(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+        let service = self.services.get(service)?;
+        let stored = service.entries.get(endpoint)?.persistent.as_ref()?;
+        Some(match service.overlay.instances.get(endpoint) {
+            Some(set) => set.apply_to_instance(&stored.instance),
+            None => Arc::clone(&stored.instance),
+        })
     }
 }
 
