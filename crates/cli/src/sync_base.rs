@@ -10,7 +10,7 @@ use client::{Client, ClientError};
 use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, matching_registries};
 use domain::model::{ConfigKey, Md5};
 use engine::terminal::print_error;
-use migration::sync_base::{Row, SYNC_BASE_ROUTE};
+use migration::sync_base::{Drift, Row, SYNC_BASE_ROUTE};
 
 /// Maximum number of entries per request.
 const ENTRIES_PER_REQUEST_MAX: usize = 1_000;
@@ -91,6 +91,15 @@ impl ExportBase {
     /// Returns the local and remote MD5s from the last time that both sides were in sync.
     pub(crate) fn last_synced_md5s(&self, about: &SyncKey) -> Option<(Md5, Md5)> {
         self.entries.get(about).map(|agreed| (agreed.ours, agreed.theirs))
+    }
+
+    /// Compares the MD5s of an item with its entry. If there is a sync base but no entry, both sides have created the
+    /// item since the last sync, or it changed before its entry was stored. A difference is then a conflict.
+    pub(crate) fn drift(&self, entry: Option<(Md5, Md5)>, ours: Md5, theirs: Option<Md5>) -> Drift {
+        match entry {
+            None if self.exists() && theirs.is_some_and(|theirs| theirs != ours) => Drift::Conflict,
+            _ => Drift::from_md5s(ours, theirs, entry),
+        }
     }
 
     /// Records that both sides now have this MD5, or that neither has the item.

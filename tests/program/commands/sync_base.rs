@@ -138,6 +138,24 @@ fn export_and_import_keep_target_only_changes() {
 }
 
 #[test]
+fn export_reports_item_created_on_both_sides_as_conflict() {
+    let ImportedCluster { here, there, remote } = &ImportedCluster::start();
+    put_config(here, "new", "here");
+    put_config(there, "new", "there");
+    let exported = here.run_ok(&format!(
+        "export nacos {remote} --policy overwrite --without-users"
+    ));
+    let conflicts: Vec<_> = exported
+        .lines()
+        .filter(|line| line.contains("conflict"))
+        .collect();
+    assert!(
+        matches!(conflicts[..], [line] if line.contains("/new")),
+        "{exported}"
+    );
+}
+
+#[test]
 fn sync_base_does_not_apply_to_another_registry() {
     let (sides, empty) = (ImportedCluster::start(), TestServer::start());
     let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());

@@ -16,7 +16,7 @@ use migration::report::{ItemImportResult, Outcome, Report};
 use migration::sync_base::{Drift, md5_of_instance};
 use migration::writing;
 
-use super::target::{LastSyncedMd5s, decide_outcome};
+use super::target::decide_outcome;
 
 /// Number of times the instance lists are polled before a registration is considered ineffective. Nacos refreshes the
 /// lists after 0.5 s.
@@ -40,7 +40,7 @@ impl RegisteredInstances {
         &mut self,
         client: &mut Client,
         it: &Instance,
-        base: LastSyncedMd5s,
+        drift: impl FnOnce(Md5, Option<Md5>) -> Drift,
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<ItemImportResult>, ClientError> {
@@ -52,7 +52,7 @@ impl RegisteredInstances {
             Some(false) => Some(ours),
             _ => there.iter().find(|there| there.cluster == it.cluster).map(md5_of),
         };
-        let drift = Drift::from_md5s(ours, theirs, base);
+        let drift = drift(ours, theirs);
         if let Some(kept) = drift.skip_result(overwrites) {
             return Ok(Some(kept));
         }

@@ -50,7 +50,7 @@ const ALREADY_EXISTS_MESSAGE: &str =
     "a different version exists in the target; use --policy overwrite to replace it";
 
 /// The local and remote MD5s from the last time that both sides were in sync.
-pub(super) type LastSyncedMd5s = Option<(Md5, Md5)>;
+type LastSyncedMd5s = Option<(Md5, Md5)>;
 
 type WriteResult = Result<ItemImportResult, ClientError>;
 
@@ -146,7 +146,13 @@ impl Target {
             Item::Instance(it) => {
                 let done = self
                     .registered
-                    .put(&mut self.client, it, base, overwrites, dry_run)
+                    .put(
+                        &mut self.client,
+                        it,
+                        |ours, theirs| self.base.drift(base, ours, theirs),
+                        overwrites,
+                        dry_run,
+                    )
                     .await;
                 let Some(done) = done.transpose() else {
                     return Ok(None);
@@ -241,7 +247,7 @@ impl Target {
         let theirs = there
             .as_ref()
             .map(|there| remote_config_md5(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
-        let drift = Drift::from_md5s(ours, theirs, base);
+        let drift = self.base.drift(base, ours, theirs);
         if let Some(kept) = drift.skip_result(overwrites) {
             return Ok(kept);
         }
