@@ -248,7 +248,7 @@ fn create_disks(
     }
 }
 
-/// Like [`Cluster::form_cluster`], but registers each process with the network as soon as it starts, since a joining node
+/// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
 /// connects to its peers immediately.
 pub(crate) async fn form_cluster(
     specs: Vec<NodeSpec>,

@@ -19,7 +19,7 @@
 //! let request: config::ConfigQueryRequest<'_> = payload.read().unwrap();
 //! let answer = config::ConfigQueryResponse {
 //!     content: Some("a=1".into()),
-//!     ..config::ConfigQueryResponse::ok().answering(request.request_id)
+//!     ..config::ConfigQueryResponse::ok().with_request_id(request.request_id)
 //! };
 //! let frame = nacos::frame(&answer);
 //! assert!(frame.ends_with(b"}"));
