@@ -1,7 +1,7 @@
 //! The gRPC part of the minimal server. It uses h2 without a framework, decodes only the envelope, and returns
 //! precomputed responses.
 //!
-//! Like [`floor`](crate::floor), it is a fixed baseline. It handles server checks, health checks, config queries and
+//! Like [`baseline_server`](crate::baseline_server), it is a fixed baseline. It handles server checks, health checks, config queries and
 //! publishes, service registrations and queries, and connection setup. Pushes are implemented in `baseline_push`.
 
 use std::sync::{Arc, PoisonError};

@@ -76,7 +76,7 @@ impl HttpResponse<'_> {
 
 /// A connection with at most one request in flight.
 ///
-/// After an error, or a response with `Connection: close`, the connection cannot be reused ([`Connection::usable`] is
+/// After an error, or a response with `Connection: close`, the connection cannot be reused ([`Connection::is_usable`] is
 /// false).
 #[derive(Debug)]
 pub struct Connection {
@@ -124,7 +124,7 @@ impl Connection {
     /// Sends a complete request and reads the complete response.
     ///
     /// This is not cancel safe: if the future is dropped, as by a timeout, the connection is no longer
-    /// [`usable`](Self::usable), and the outcome of the request is unknown.
+    /// [`is_usable`](Self::is_usable), and the outcome of the request is unknown.
     pub async fn exchange(&mut self, request: &[u8]) -> Result<HttpResponse<'_>, ExchangeError> {
         if !self.usable {
             return Err(ExchangeError::Unsent(io::ErrorKind::NotConnected.into()));

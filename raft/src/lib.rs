@@ -28,7 +28,7 @@
 //! |---|---|---|
 //! | `send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
 //! | `persist` | write in token order, never skipping one; several may share one sync. Then send `then_send` | [`Input::Persisted`] |
-//! | `load` | read from disk, in any order, on any thread | [`Input::LoadResult`], always exactly one |
+//! | `load` | read from disk, in any order, on any thread | [`Input::Loaded`], always exactly one |
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
 //! | `reads` | serve once that index is applied | - |
 //! | `outcomes` | report rejections, and the positions of appended entries, to the proposers | - |
@@ -97,7 +97,7 @@
 //! this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0, count
 //! neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a leader
 //! that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit or of
-//! learning that the node is suspect, whichever is later), it sends [`Body::SuspicionCleared`]; the node persists this
+//! learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
 //! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51).
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names

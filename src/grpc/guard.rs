@@ -215,7 +215,7 @@ fn check_config_access(
     }
 }
 
-/// Like [`config`], for a service.
+/// Like [`check_config_access`], for a service.
 fn check_service_access(
     namespace: &str,
     group: &str,

@@ -187,7 +187,7 @@ pub fn check_cluster(name: &str) -> Result<()> {
     validate::clusters(name).map_err(illegal_name_error)
 }
 
-/// Validates the size of metadata; `max` is [`ServiceRegistry::metadata_max`].
+/// Validates the size of metadata; `max` is [`ServiceRegistry::metadata_length_max`].
 ///
 /// # Errors
 /// The metadata is too large.

@@ -13,7 +13,7 @@
 //! durable atomically.
 //!
 //! After a crash, rows that were not stored are restored by replaying the log. So log entries may only be deleted up to
-//! the stored position ([`crate::Tables::sync`], [`crate::Tables::durable`]).
+//! the stored position ([`crate::Tables::sync`], [`crate::Tables::durable_position`]).
 //!
 //! Invariants, and what would go wrong without them:
 //! 1. *Readers look at the buffers first and take fjall's snapshot afterwards*, and a buffer is dropped only after its

@@ -93,7 +93,7 @@ pub fn outcome_exit_code(answer: &Result<ClusterOutcome, Failure>) -> Exit {
     }
 }
 
-/// The result as JSON: `{"outcome": "done" | "not-done" | "unknown", "message": …}`, or the whole [`View`].
+/// The result as JSON: `{"outcome": "done" | "not-done" | "unknown", "message": …}`, or the whole [`ClusterView`].
 fn to_json(answer: &Result<ClusterOutcome, Failure>) -> String {
     #[derive(Serialize)]
     struct OutcomeJson<'a> {

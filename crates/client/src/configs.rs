@@ -27,7 +27,7 @@ pub struct Config {
     #[serde(flatten)]
     pub attributes: Attributes,
     /// Whether the server decrypted the content. If so, the MD5 is still that of the ciphertext, and there is no data
-    /// key. See [`Client::encrypted`].
+    /// key. See [`Client::with_ciphertext`].
     #[serde(skip)]
     pub is_decrypted: bool,
 }

@@ -116,7 +116,7 @@ impl Client {
     /// Opens a connection for notifications under a program name that operators see in client lists.
     ///
     /// # Errors
-    /// As [`Client::listen`].
+    /// As [`Client::open_watch_connection`].
     pub async fn open_named_watch_connection(
         &mut self,
         program: &'static str,

@@ -256,7 +256,7 @@ impl Archive {
         &self.unrecognized
     }
 
-    /// The two parts of [`Archive::unrecognized`]: the entries, and the names without an entry.
+    /// The two parts of [`Archive::unrecognized_entries`]: the entries, and the names without an entry.
     pub fn unlisted_and_missing(&self) -> (&[String], &[String]) {
         self.unrecognized
             .split_at_checked(self.unlisted_count)

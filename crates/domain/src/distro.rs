@@ -1,7 +1,7 @@
 //! Replication of the service registry between nodes. Nacos calls its equivalent protocol Distro. Every node has the
 //! records of all nodes, and no write waits for replication.
 //!
-//! - [`responsible()`] chooses the member that handles the HTTP writes of a service, because an HTTP client may send
+//! - [`responsible_member()`] chooses the member that handles the HTTP writes of a service, because an HTTP client may send
 //!   each request to another node. A write over gRPC is handled by the node that the client is connected to.
 //! - [`Distro`] is the protocol as a state machine without clock or I/O. Its input is received messages and the time,
 //!   its output is messages to send ([`Message`]).

@@ -24,7 +24,7 @@
 //!
 //! **Deferred persistence.** The tables buffer rows in memory and flush them in bulk. A crash loses the unflushed rows,
 //! and the node recovers them by replaying their log entries. Therefore the log may be compacted only up to
-//! [`storage::Tables::durable`]. That point advances with each flush. Under a light write load, [`State::sync`]
+//! [`storage::Tables::durable_position`]. That point advances with each flush. Under a light write load, [`State::sync`]
 //! advances it.
 //!
 //! **Cost**: see `docs/reference/benchmarks.md`. The fields of 100,000 configs of 1 KiB take about 145 MiB of memory.

@@ -112,7 +112,7 @@ impl Topic {
 pub struct Notice {
     /// The topic.
     pub topic: Topic,
-    /// See [`Topic::text`].
+    /// See [`Topic::explanation`].
     pub text: &'static str,
     /// Number of affected configs, services or namespaces.
     pub count: usize,

@@ -275,7 +275,7 @@ impl Report {
         self.json_with(is_dry_run, Some(details))
     }
 
-    /// Like [`Report::json`], with only the counts.
+    /// Like [`Report::to_json`], with only the counts.
     pub fn counts_json(&self, is_dry_run: bool) -> Value {
         self.json_with(is_dry_run, None)
     }

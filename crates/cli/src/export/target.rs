@@ -130,7 +130,7 @@ impl Target {
         }
     }
 
-    /// Writes an item, unless this is a dry run. If no result is returned, [`Target::settle`] reports it later.
+    /// Writes an item, unless this is a dry run. If no result is returned, [`Target::report_delayed_results`] reports it later.
     pub(super) async fn put(
         &mut self,
         item: &Item,

@@ -3,7 +3,7 @@
 /// Declares the enum, the list of its values and their names together.
 macro_rules! actions {
     ($($action:ident: $name:literal,)*) => {
-        /// The action recorded in an audit log row. [`StoredKind::actions`](super::StoredKind::actions) lists the
+        /// The action recorded in an audit log row. [`StoredKind::audit_actions`](super::StoredKind::audit_actions) lists the
         /// actions of each kind.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Action {

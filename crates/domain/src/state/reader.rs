@@ -46,7 +46,7 @@ use crate::proposal::{ProposalIndex, Rules};
 ///
 /// Configs and namespaces are read from memory, which cannot fail. Details and history are read from the tables: these
 /// methods return a [`ReadError`] and may block on the disk or on a commit, so they must not be called on an async
-/// thread. A reader sees at least everything up to the index that [`Reader::applied`] has returned, because changes
+/// thread. A reader sees at least everything up to the index that [`Reader::applied_index`] has returned, because changes
 /// become visible before the index is raised. It may see later changes as well.
 pub struct Reader {
     view: ArcSwap<InMemoryState>,
@@ -383,7 +383,7 @@ impl Reader {
         self.view.load().access.load_full()
     }
 
-    /// The [revision](Directory::revision) of [`Reader::access`].
+    /// The [revision](Directory::revision) of [`Reader::access_directory`].
     pub fn access_revision(&self) -> u64 {
         self.view.load().access.load().revision()
     }
@@ -585,7 +585,7 @@ fn stored_rows<'a>(
     sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// Returns a history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if the
+/// Returns a history row with its content, which may be stored in a later row; see [`rows::encode_history_row`]. `None` if the
 /// content is lost.
 fn resolve_history_content(
     tables: &TablesView,

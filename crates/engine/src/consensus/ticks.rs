@@ -1,7 +1,7 @@
 //! The tick source of the raft core.
 //!
 //! While there is work, the loop delivers a tick every 20 ms. When idle, it sleeps through the ticks that would have no
-//! effect ([`raft::Raft::ticks_before_expiry`]), and delivers them with its next input.
+//! effect ([`raft::Raft::deferrable_ticks`]), and delivers them with its next input.
 
 use std::time::Duration;
 

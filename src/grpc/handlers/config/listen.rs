@@ -125,7 +125,7 @@ fn render(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
     }
 }
 
-/// Records that the client reads a config over its connection. Returns whether [`record_received`] must be called.
+/// Records that the client reads a config over its connection. Returns whether [`record_received_version`] must be called.
 pub(super) fn record_read(call: &Call, key: &ConfigKey) -> bool {
     let listening = call.client.find_extension::<ConfigListenerState>();
     listening.is_some_and(|listening| listening.watch.record_read(key))
