@@ -210,9 +210,9 @@ impl Service {
     }
 
     /// True if the instances are ephemeral, false if any is persistent, `None` if there are none. See
-    /// [`Registry::kind`].
+    /// [`Registry::service_kind`].
     ///
-    /// [`Registry::service_kind`]: super::registry::Registry::kind
+    /// [`Registry::service_kind`]: super::registry::Registry::service_kind
     pub(super) fn is_ephemeral(&self) -> Option<bool> {
         (self.live > 0).then_some(self.persistent == 0)
     }
