@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::time::timeout;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Time limit for a call, and for the registration.
+/// Timeout of a call, and of the connection setup.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 // Frame types.
@@ -34,7 +34,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Registers as an SDK does.
+    /// Connects and registers the connection, as an SDK does.
     pub(crate) async fn connect_and_register(pipe: DuplexStream) -> anyhow::Result<Client> {
         let mut client = Client { pipe, next_stream: 1 };
         let mut out = PREFACE.to_vec();
@@ -42,7 +42,7 @@ impl Client {
         append_frame(&mut out, WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
         client.pipe.write_all(&out).await?;
         let is_checked = client.call(&ServerCheckRequest::default()).await?;
-        anyhow::ensure!(is_checked, "the node has refused the server check");
+        anyhow::ensure!(is_checked, "the node rejected the server check request");
         let setup = ConnectionSetupRequest {
             client_version: "Nacos-Java-Client:v2.5.1".into(),
             labels: [
@@ -121,12 +121,12 @@ impl Client {
                 SETTINGS if flags & ACK == 0 => {
                     self.pipe.write_all(&[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0]).await?
                 }
-                RESET if is_awaited => anyhow::bail!("the node has reset the request"),
-                GO_AWAY => anyhow::bail!("the node closes the connection"),
+                RESET if is_awaited => anyhow::bail!("the node reset the HTTP/2 stream"),
+                GO_AWAY => anyhow::bail!("the node is closing the connection"),
                 _ => {}
             }
         }
-        let frame = decoder.next_frame()?.context("an answer without a message")?;
+        let frame = decoder.next_frame()?.context("the response contains no gRPC message")?;
         Ok(Payload::decode(frame.message)?)
     }
 }

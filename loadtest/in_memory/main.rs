@@ -38,14 +38,14 @@ const PIPE_BYTES: usize = 64 << 10;
 fn main() -> anyhow::Result<()> {
     let counts: Vec<String> = std::env::args().skip(1).collect();
     if let [count] = &*counts {
-        let count = count.parse().context("a number of connections")?;
+        let count = count.parse().context("invalid connection count")?;
         return tokio::runtime::Runtime::new()?.block_on(Box::pin(measure(count)));
     }
-    anyhow::ensure!(!counts.is_empty(), "name one or more numbers of connections");
+    anyhow::ensure!(!counts.is_empty(), "specify at least one connection count");
     // A process reuses freed memory, so each client count runs in a new process.
     for count in counts {
         let status = Command::new(std::env::current_exe()?).arg(&count).status()?;
-        anyhow::ensure!(status.success(), "the run with {count} connections has failed");
+        anyhow::ensure!(status.success(), "the run with {count} connections failed");
     }
     Ok(())
 }
@@ -98,7 +98,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     let (before, checks_before) = (procfs::usage(&process)?, checks.load(Relaxed));
     tokio::select! {
         () = sleep(MEASUREMENT_DURATION) => {}
-        Some(ended) = clients.join_next() => anyhow::bail!("a connection has ended: {:?}", ended?),
+        Some(ended) = clients.join_next() => anyhow::bail!("a connection closed unexpectedly: {:?}", ended?),
     }
     let (cpu, checked) = (
         procfs::usage(&process)?.since(before).cpu,
@@ -107,14 +107,14 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     let grown_bytes = procfs::anonymous_bytes(&process)?.saturating_sub(empty_bytes);
     writeln!(
         std::io::stdout(),
-        "{count} connections in {:.1} s: {:.1} KiB each, {:.0} health checks a second, {:.1} µs of CPU each",
+        "{count} connections in {:.1} s: {:.1} KiB each, {:.0} health checks per second, {:.1} µs of CPU each",
         connecting.as_secs_f64(),
         grown_bytes as f64 / 1_024.0 / f64::from(count),
         checked as f64 / MEASUREMENT_DURATION.as_secs_f64(),
         cpu.as_secs_f64() * 1e6 / checked as f64,
     )?;
     clients.shutdown().await;
-    anyhow::ensure!(server.stop().await, "the node has not stopped in time");
+    anyhow::ensure!(server.stop().await, "timed out waiting for the node to shut down");
     Ok(())
 }
 
@@ -124,7 +124,7 @@ async fn check_health(mut client: Client, mut due: Instant, checks: Arc<AtomicU6
         sleep_until(due).await;
         match client.is_registered().await {
             Ok(true) => checks.fetch_add(1, Relaxed),
-            Ok(false) => return anyhow::anyhow!("the node has forgotten the client"),
+            Ok(false) => return anyhow::anyhow!("the client is no longer registered on the node"),
             Err(error) => return error,
         };
         due += HEALTH_CHECK_INTERVAL;

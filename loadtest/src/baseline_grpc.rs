@@ -29,7 +29,7 @@ use crate::baseline_push::{self, PushStream, Services};
 use crate::baseline_server::{BaselineServer, INSTANCES};
 use crate::naming::{GROUP, PORT, REGISTER, ip};
 
-/// The pre-encoded responses.
+/// Responses that are encoded once at startup and reused for every request.
 pub(crate) struct EncodedResponses {
     floor: Arc<BaselineServer>,
     /// `None` if pushes are disabled.

@@ -1,4 +1,5 @@
-//! The part of the minimal server that keeps services and pushes their lists, as a lower bound for `loadtest company`.
+//! The part of the minimal server that stores services and pushes their instance lists, as a lower bound for
+//! `loadtest company`.
 //!
 //! A list is encoded once per change, and every subscriber gets the same bytes. Acknowledgements are read and
 //! discarded. Nothing is retried, coalesced or removed.
@@ -18,7 +19,7 @@ use proto::nacos::{self, Payload, Response as _};
 use crate::lock_ignoring_poison;
 use crate::naming::GROUP;
 
-/// The stream on which a client gets pushes, once it has opened it.
+/// A client's push stream; `None` until the client opens it.
 pub(crate) type PushStream = Mutex<Option<SendStream<Bytes>>>;
 
 /// All services, by their names.
@@ -36,7 +37,8 @@ struct Service {
 }
 
 impl Services {
-    /// Stores an instance, and pushes its service. Returns `None` if the request cannot be decoded.
+    /// Stores an instance, and pushes the new instance list to subscribers. Returns `None` if the request
+    /// cannot be decoded.
     pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
         let request: InstanceRequest<'_> = payload.read().ok()?;
         let mut services = lock_ignoring_poison(&self.0);

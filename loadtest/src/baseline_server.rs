@@ -33,10 +33,10 @@ use crate::naming::{INSTANCE_PATH, list_json};
 use crate::ports::GRPC_OFFSET;
 use crate::run::CONFIGS_PATH;
 
-/// Maximum number of bytes in one append. Additional writes wait for the next one.
+/// Maximum number of bytes in one append. Additional writes wait for the next append.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum number of writes that wait for the log thread. Beyond it connections wait.
+/// Capacity of the log thread's write queue.
 const QUEUE_MAX: usize = 64 << 10;
 
 /// Number of instances in every service.
@@ -67,7 +67,7 @@ pub struct BaselineServerOptions {
     pub content_bytes: usize,
     /// Whether writes are followed by an fdatasync. `false` shows the lower bound for servers without durable writes.
     pub syncs: bool,
-    /// Whether the server keeps the instances of gRPC clients, and pushes their lists.
+    /// Whether the server stores instances registered over gRPC, and pushes instance lists.
     pub pushes: bool,
 }
 

@@ -55,11 +55,11 @@ pub struct CapacityPlan {
     pub address: SocketAddr,
     /// Process IDs of the node.
     pub pids: Vec<u32>,
-    /// Fraction of the full size of a case.
+    /// Scale factor for the test case; 1.0 is full size.
     pub scale: f64,
     /// Overrides the case's number of listeners or subscriptions per client, or instances per service.
     pub each: Option<usize>,
-    /// Whether each client watches its own distinct names.
+    /// Whether each client watches different configs or services.
     pub own_names: bool,
     /// Size of the metadata of an instance.
     pub metadata_bytes: usize,
@@ -100,7 +100,7 @@ pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResu
 type LabelledResults = Vec<(&'static str, f64)>;
 
 impl CapacityPlan {
-    /// Scales a full size, to a minimum of 1.
+    /// Multiplies a count by the scale factor. The result is at least 1.
     fn scale_count(&self, full: usize) -> usize {
         ((full as f64 * self.scale).round() as usize).max(1)
     }

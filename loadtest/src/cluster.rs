@@ -54,7 +54,7 @@ pub struct NodeCost {
     pub threads_us: BTreeMap<String, f64>,
     /// Messages to other nodes, by message class.
     pub messages: BTreeMap<String, f64>,
-    /// Syncs of the log.
+    /// Number of log fsyncs.
     pub syncs: f64,
     /// Bytes written to the disk.
     pub written_bytes: f64,

@@ -42,7 +42,8 @@ pub struct WorkdayPlan {
     pub phase: Duration,
     /// Instance changes per second.
     pub changes_per_second: f64,
-    /// How long lists are observed after the loss of a node. Servers retain its instances for a while.
+    /// How long instance lists are checked after a node is killed. Servers retain that node's instances for a
+    /// while.
     pub after_loss: Duration,
 }
 
@@ -68,7 +69,7 @@ pub struct Phase {
     pub right_after_s: Option<f64>,
     /// Number of lists received, in responses and pushes.
     pub lists: u64,
-    /// Time from a change until a subscriber has it, in µs.
+    /// Time from an instance change until a subscriber receives it, in µs.
     pub delay_us: Latency,
     /// CPU time of all running nodes, in seconds.
     pub cpu_s: f64,

@@ -18,7 +18,7 @@ use crate::peers::{Peer, RunningServer};
 use crate::process::ScratchDir;
 use crate::run::{Plan, Workload, run};
 
-/// A comparison, as described in the file.
+/// Settings of a server comparison, loaded from a JSON file.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
@@ -117,7 +117,7 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// Removes all peers but these; keeps all if `names` is empty. Fails if a name does not exist.
+    /// Keeps only the named peers, or all peers if `names` is empty. Fails if a name does not exist.
     pub fn retain_peers(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             anyhow::ensure!(

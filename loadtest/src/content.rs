@@ -65,7 +65,8 @@ pub struct ContentGenerator {
 }
 
 impl ContentGenerator {
-    /// Contents of `size` bytes each. The minimum is the length of their header, about 40 bytes.
+    /// Creates a generator for contents of `size` bytes. The minimum size is the header length, about 40
+    /// bytes.
     #[must_use]
     pub fn new(seed: u64, size: usize) -> Self {
         let mut dice = SeededRng::new(seed);

@@ -23,7 +23,7 @@ use crate::sessions::open_many;
 
 pub mod config;
 
-/// Time after which a client counts as missing. Nacos repeats a push after three seconds.
+/// Time after which a notification counts as missing. Nacos retries a push after three seconds.
 pub(crate) const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parameters of the measurement.
@@ -50,11 +50,11 @@ pub struct FanoutResults {
     pub clients: usize,
     /// Number of measured changes.
     pub publishes: u32,
-    /// Notifications of clients, summed over all changes.
+    /// Total number of notifications received, over all changes.
     pub told: u64,
     /// Missing notifications: a client was not notified of a change within thirty seconds.
     pub missing: u64,
-    /// Notifications beyond the first one per client and change.
+    /// Number of duplicate notifications for the same client and change.
     pub repeated: u64,
     /// Time until a change was acknowledged.
     pub publish_us: Latency,
@@ -98,7 +98,7 @@ struct PushTracker {
     all_told: Notify,
 }
 
-/// The last change of which a client was notified, and when, in microseconds since the epoch of the shared state.
+/// The last change that a client was notified of, and the time in µs since the tracker was created.
 #[derive(Default)]
 struct LastNotification {
     round: AtomicU32,
@@ -140,7 +140,7 @@ impl PushTracker {
     }
 }
 
-/// Performs the measurement with servers that are already running.
+/// Measures notification latency on servers that are already running.
 pub(crate) async fn measure<S: FanoutTarget>(
     plan: &FanoutPlan,
     http: &[SocketAddr],
@@ -150,12 +150,12 @@ pub(crate) async fn measure<S: FanoutTarget>(
     let before = rss(plan)?;
     let slots: Arc<Vec<LastNotification>> =
         Arc::new((0..plan.clients).map(|_| LastNotification::default()).collect());
-    // These are kept until the end, since a closed connection is no longer notified.
+    // Keep the clients until the end, since a closed connection receives no pushes.
     let _clients = connect_clients(plan, http, &subject, &board, &slots).await?;
     let held = rss(plan)?;
     sleep(S::PAUSE).await;
 
-    // The first change is not measured. It creates the object, and fills caches.
+    // The first change is not measured. It creates the config or instance, and fills caches.
     FanoutSamples::new()
         .change(&board, &slots, &mut subject, 1)
         .await?;
@@ -167,9 +167,9 @@ pub(crate) async fn measure<S: FanoutTarget>(
     }
     let cpu = procfs::usage(&plan.pids)?.cpu.saturating_sub(cpu);
     let told = collected.told.len();
-    #[expect(clippy::cast_precision_loss, reason = "counts and bytes stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let per = |amount: f64, count: u64| (!plan.pids.is_empty()).then_some(amount / count.max(1) as f64);
-    #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let grown_kib = held.saturating_sub(before) as f64 / 1024.0;
     Ok(FanoutResults {
         name: plan.name.clone(),
@@ -212,7 +212,7 @@ async fn connect_clients<S: FanoutTarget>(
     Ok(clients)
 }
 
-/// Results collected so far.
+/// Latency samples collected so far.
 struct FanoutSamples {
     changed: hdrhistogram::Histogram<u64>,
     told: hdrhistogram::Histogram<u64>,
@@ -239,7 +239,7 @@ impl FanoutSamples {
         number: u32,
     ) -> anyhow::Result<()> {
         board.told.store(0, Ordering::Release);
-        // From here on pushes count for this change. Numbers begin at 1, since 0 in a slot stands for "never".
+        // Later pushes are attributed to this change. Change numbers start at 1; 0 means "never notified".
         board.round.store(number, Ordering::Release);
         let sent_us = board.now_us();
         subject.change(number).await?;

@@ -26,7 +26,7 @@ pub fn record(histogram: &mut Histogram<u64>, latency: Duration) {
 /// Quantiles of latencies in µs.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Latency {
-    /// 50 % of the operations took at most this time.
+    /// Median latency.
     pub p50: u64,
     /// 90th percentile latency.
     pub p90: u64,
@@ -87,7 +87,7 @@ impl Errors {
     }
 }
 
-/// Results of one run. They cover the measured part after the warm-up.
+/// Results of one load run, excluding the warm-up.
 #[derive(Debug, Clone, Serialize)]
 pub struct RunResults {
     /// Name of the server, or its address if it has none.
@@ -100,7 +100,7 @@ pub struct RunResults {
     pub offered_per_second: Option<f64>,
     /// Content size in bytes.
     pub content_bytes: usize,
-    /// Duration of the measured part, in seconds.
+    /// Duration of the measurement, excluding the warm-up, in seconds.
     pub seconds: f64,
     /// Number of operations with a correct response.
     pub operations: u64,
@@ -113,33 +113,33 @@ pub struct RunResults {
     pub latency_us: Latency,
     /// IDs of the processes whose resources were measured.
     pub server_pids: Vec<u32>,
-    /// CPU time of these processes per correct response, in µs.
+    /// CPU time of the server processes per correct response, in µs.
     pub server_cpu_us_per_op: Option<f64>,
     /// CPU time of the load generator per correct response, in µs.
     pub generator_cpu_us_per_op: f64,
-    /// Resident memory of these processes at the end, in MiB.
+    /// Resident memory of the server processes at the end, in MiB.
     pub server_rss_mib: Option<f64>,
-    /// Bytes written to disk by these processes per correct response.
+    /// Bytes written to disk by the server processes per correct response.
     pub written_bytes_per_op: Option<f64>,
     /// Correct responses per disk sync, for all nodes together; absent if the servers do not report their syncs.
     pub operations_per_sync: Option<f64>,
 }
 
-/// Counters at the beginning and at the end of the measured part.
+/// Resource counters, sampled at the start and end of the measurement.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ResourceUsage {
     /// Resources used by the servers, if their process IDs are known.
     pub server: Option<Usage>,
-    /// Resources used by this process.
+    /// CPU time of the load generator.
     pub generator: Duration,
-    /// Syncs as reported by the servers.
+    /// Number of disk syncs that the servers report.
     pub syncs: Option<f64>,
 }
 
 impl RunResults {
     /// Computes the results per operation.
     pub fn compute_per_operation(&mut self, spent: ResourceUsage) {
-        #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
+        #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
         let (operations, mib) = (self.operations.max(1) as f64, |bytes: u64| {
             bytes as f64 / f64::from(1 << 20)
         });
@@ -147,7 +147,7 @@ impl RunResults {
         if let Some(server) = spent.server {
             self.server_cpu_us_per_op = Some(server.cpu.as_secs_f64() * 1e6 / operations);
             self.server_rss_mib = Some(mib(server.rss_bytes));
-            #[expect(clippy::cast_precision_loss, reason = "bytes of one run stay far below 2^52")]
+            #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
             let written = server.written_bytes as f64;
             self.written_bytes_per_op = Some(written / operations);
         }

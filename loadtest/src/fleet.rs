@@ -28,7 +28,7 @@ use crate::sessions::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
 /// Time limit for an application to log in and read its config.
 const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Number of connections of the reader, and reads per second of each.
+/// Number of connections of the background reader.
 const READER_CONNECTIONS: u32 = 16;
 const READS_PER_SECOND: f64 = 100.0;
 
@@ -40,7 +40,7 @@ const READER_COOL_DOWN: Duration = Duration::from_millis(200);
 pub struct Accounts {
     /// Name of the account type, for the report.
     pub kind: String,
-    /// Names and passwords. Each is used for one round.
+    /// Username and password pairs, one per round.
     pub logins: Vec<(String, String)>,
 }
 

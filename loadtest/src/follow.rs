@@ -30,7 +30,7 @@ const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval at which the propagation of a change is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Number of connections that fill a server.
+/// Number of connections that publish the initial configs.
 const FILL_CONNECTIONS: usize = 32;
 /// Reserved number of the instance that is repeatedly registered and removed.
 const PROBE_INSTANCE: u32 = 1 << 23;
@@ -91,7 +91,7 @@ pub struct SyncResults {
     pub services: u32,
     /// Number of instances of each service.
     pub instances: u32,
-    /// Time from the command until the initial sync was complete, in seconds.
+    /// Time from starting the sync until the initial sync was complete, in seconds.
     pub copy_seconds: f64,
     /// Propagation delays of later changes.
     pub arrivals: Vec<PropagationDelay>,
@@ -244,7 +244,7 @@ async fn fill_configs(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result
     join_all(fillers).await.map(drop)
 }
 
-/// Registers the instances of some services. A connection has one instance of a service.
+/// Registers the instances of some services. Each connection can register one instance per service.
 async fn register_all(
     at: SocketAddr,
     services: std::ops::Range<u32>,
@@ -279,7 +279,7 @@ async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryCl
             return Ok(());
         }
         let is_late = started.elapsed() > INITIAL_SYNC_TIMEOUT;
-        anyhow::ensure!(!is_late, "the initial sync did not complete in time: {status}");
+        anyhow::ensure!(!is_late, "timed out waiting for the initial sync: {status}");
         sleep(Duration::from_millis(500)).await;
     }
 }
@@ -382,7 +382,7 @@ async fn time_until_visible(
     waited.context("timed out waiting for the change to be synced")?
 }
 
-/// Number of instances that a side does not list.
+/// Counts the instances that are missing from a registry.
 async fn count_missing_instances(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<u64> {
     let readers = (0..FILL_CONNECTIONS).map(|reader| async move {
         let (mut asker, mut missing) = (RegistryClient::new(at), 0);

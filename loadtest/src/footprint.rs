@@ -21,14 +21,14 @@ use crate::stored::{publish_all, read_back};
 /// Interval at which memory and disk usage are sampled while the node is idle.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Results for a filled node.
+/// Memory and disk usage of a node after all configs are published.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Footprint {
     /// Number of published configs.
     pub configs: u32,
     /// Content size in bytes.
     pub content_bytes: usize,
-    /// Duration of publishing them, in seconds.
+    /// Time taken to publish all configs, in seconds.
     pub fill_seconds: f64,
     /// CPU time of the server per config, in µs.
     pub server_cpu_us_per_write: f64,
@@ -42,11 +42,12 @@ pub struct Footprint {
     pub disk_mib: f64,
     /// Peak disk usage of the data directory since the last write.
     pub disk_peak_mib: f64,
-    /// Configs that were not returned as published.
+    /// Number of configs that could not be read back correctly.
     pub unreadable: u64,
-    /// Measurements of the empty server; known if the harness has started it.
+    /// Measurements of the empty server; `None` unless the harness started it.
     pub empty: Option<StartupFigures>,
-    /// Measurements after a restart with the same data directory; known if the harness has started the server.
+    /// Measurements after a restart with the same data directory; `None` unless the harness started the
+    /// server.
     pub again: Option<StartupFigures>,
 }
 
@@ -55,11 +56,11 @@ pub struct Footprint {
 pub struct StartupFigures {
     /// Time from the start of the process until it returned acknowledged data, in seconds.
     pub seconds: f64,
-    /// Resident memory some seconds later.
+    /// Resident memory a few seconds after startup.
     pub rss_mib: f64,
     /// Disk usage of the data directory.
     pub disk_mib: f64,
-    /// Configs that were not returned as published.
+    /// Number of configs that could not be read back correctly.
     pub unreadable: u64,
 }
 
@@ -117,7 +118,7 @@ pub async fn measure_start(
     Ok(start)
 }
 
-/// Number of configs that are not returned as published.
+/// Counts the configs that cannot be read back correctly.
 async fn count_unreadable_configs(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
     let errors = read_back(plan, &resolve(&plan.addresses)?, contents, &published).await?;
@@ -181,7 +182,7 @@ pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
 fn mib(bytes: u64) -> f64 {
     #[expect(
         clippy::cast_precision_loss,
-        reason = "bytes of one machine stay far below 2^52"
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
     )]
     let bytes = bytes as f64;
     bytes / f64::from(1 << 20)

@@ -63,7 +63,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct GrowingServer {
     /// Name in the report.
     pub name: String,
-    /// Parameters of the load: one address, one process, and in the end `keys` configs.
+    /// Load parameters, with one address and one process. `keys` is the final number of configs.
     pub plan: Plan,
     /// Resident memory of the empty server.
     empty_bytes: u64,
@@ -130,8 +130,8 @@ impl fmt::Display for Step {
     }
 }
 
-/// Describes what has grown more than [`GROWTH_MAX`] allows. The median of the last three steps is compared with the
-/// first step.
+/// Describes each cost that grew more than [`GROWTH_MAX`] allows. The median of the last three steps is
+/// compared with the first step.
 #[must_use]
 pub fn excessive_growth(steps: &[Step]) -> Vec<String> {
     let Some(first) = steps.first() else {
@@ -160,7 +160,7 @@ pub fn excessive_growth(steps: &[Step]) -> Vec<String> {
 }
 
 impl GrowingServer {
-    /// Creates the description of an empty server.
+    /// Starts tracking an empty server, and records its baseline memory usage.
     pub fn new(plan: Plan) -> anyhow::Result<Self> {
         let address = *resolve(&plan.addresses)?
             .first()
@@ -192,7 +192,7 @@ impl GrowingServer {
         (self.plan.addresses, self.plan.pids) = (vec![address.to_string()], vec![pid]);
     }
 
-    /// Measures all costs but that of an insert.
+    /// Measures all costs except the insert cost.
     pub async fn measure(&self) -> anyhow::Result<Step> {
         let configs = self.filled;
         self.settle().await?;
@@ -237,7 +237,7 @@ impl GrowingServer {
         })
     }
 
-    /// Every second config is written several times, the others once.
+    /// Picks a random key from a subset. Odd keys are overwritten repeatedly; even keys are written once.
     fn random_key(&self, dice: &RefCell<SeededRng>, half: ConfigSubset) -> u32 {
         let pairs = (self.filled / 2).max(1);
         let pair = dice.borrow_mut().next_in_range(0, u64::from(pairs));

@@ -42,7 +42,7 @@ pub(super) struct GrowthArguments {
     json: bool,
 }
 
-/// Fills the servers as often as requested. Fails if a cost grows.
+/// Runs the growth test once per core count. Fails if a cost grows with the number of configs.
 pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-growth")?;
     let mut preloads = Vec::new();
@@ -81,7 +81,8 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     Ok(print_line("PASSED: no cost grows with the number of configs")?)
 }
 
-/// Returns the results of the server that is checked: of each step, and after a restore of its backup.
+/// Fills the servers in steps. Returns the costs of the server under test after each step, and after
+/// restoring its backup.
 async fn fill(
     arguments: &GrowthArguments,
     dir: &Path,

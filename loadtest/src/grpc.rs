@@ -66,7 +66,7 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
-    /// A client for which servers have no special rules.
+    /// A generic client that triggers no SDK-specific server behaviour.
     pub const PLAIN: Self = Self {
         version: "rnacos-loadtest:1.0",
         module: "config",
@@ -74,7 +74,7 @@ impl ClientOptions {
         skims: false,
     };
 
-    /// A naming client for which servers have no special rules.
+    /// A generic naming client that triggers no SDK-specific server behaviour.
     pub const NAMING: Self = Self {
         module: "naming",
         ..Self::PLAIN
@@ -92,7 +92,7 @@ impl ClientOptions {
 /// State that the tasks of a connection share with its owner.
 #[derive(Debug, Default)]
 struct ConnectionState {
-    /// Set when the stream has ended. Then the server no longer knows the connection.
+    /// Set when the bidirectional stream ends, which unregisters the connection on the server.
     has_ended: AtomicBool,
     ended: Notify,
     /// Number of pushed lists.
@@ -238,7 +238,7 @@ impl Sdk {
         let progress = Arc::new(ConnectionState::default());
         let of_driver = Arc::clone(&progress);
         let driver = tokio::spawn(async move {
-            // The reason is reported by the calls that fail.
+            // Ignore the connection error: the failing calls report it.
             let _ = connection.await;
             of_driver.end();
         });

@@ -20,7 +20,7 @@ pub(crate) struct GrpcConnection {
     sdk: Option<Sdk>,
 }
 
-/// The expected response.
+/// The key, version and size that a response is verified against.
 pub(crate) struct Expected<'a> {
     pub(crate) contents: &'a ContentGenerator,
     pub(crate) key: u32,

@@ -296,7 +296,7 @@ fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
     Ok(size)
 }
 
-/// Replaces the contents of `out` by a request without a body.
+/// Replaces the contents of `out` with a request without a body.
 pub fn write_request(out: &mut Vec<u8>, method: &str, authority: &str, target: &str) {
     out.clear();
     for part in [method, " ", target, " HTTP/1.1\r\nHost: ", authority, "\r\n\r\n"] {
@@ -304,7 +304,7 @@ pub fn write_request(out: &mut Vec<u8>, method: &str, authority: &str, target: &
     }
 }
 
-/// Replaces the contents of `out` by a request with a form.
+/// Replaces the contents of `out` with a request that has a form body.
 pub fn write_form(out: &mut Vec<u8>, method: &str, authority: &str, target: &str, form: &[u8]) {
     out.clear();
     for part in [method, " ", target, " HTTP/1.1\r\nHost: ", authority] {

@@ -89,7 +89,7 @@ pub struct FloodResult {
     pub reads: Latency,
 }
 
-/// All results.
+/// Results of the token validation and login flood measurements.
 #[derive(Debug, Clone, Serialize)]
 pub struct LoginResults {
     /// Costs by kind of token.
@@ -147,7 +147,7 @@ pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyh
     Ok(())
 }
 
-/// Performs the measurement.
+/// Measures the cost of token validation, and read latency during floods of failed logins.
 ///
 /// # Errors
 /// Fails if a server returns an unexpected response.
@@ -331,7 +331,8 @@ async fn read_all(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: u
     Ok(spent.cpu.as_secs_f64() * 1e6 / count as f64)
 }
 
-/// Calls `ask` at a constant rate over several connections, whether or not earlier calls have completed.
+/// Sends the requests that `ask` builds at a constant rate over several connections, whether or not earlier
+/// requests have completed.
 async fn call_at_constant_rate<Ask>(
     address: SocketAddr,
     per_second: f64,

@@ -476,7 +476,7 @@ async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Chil
     Ok(child)
 }
 
-/// Time after a start until memory is measured.
+/// Delay between server startup and the memory sample.
 const MEMORY_SAMPLE_DELAY: Duration = Duration::from_secs(5);
 
 /// Maximum time from SIGTERM until a server exits.

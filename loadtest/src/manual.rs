@@ -30,7 +30,7 @@ pub fn documented_commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> 
                 [first, _, ..] if unnamed.contains(first) => &words,
                 _ => continue,
             };
-            // Sentences mention commands without their options.
+            // Skip commands without arguments: they are only mentions in prose.
             if arguments.len() < 2 {
                 continue;
             }

@@ -140,7 +140,7 @@ impl Registration<'_> {
         encode(&pairs)
     }
 
-    /// Replaces the contents of `out` by a registration.
+    /// Replaces the contents of `out` with an HTTP registration request.
     pub fn register(&self, out: &mut Vec<u8>, authority: &str) {
         write_form(
             out,
@@ -151,7 +151,7 @@ impl Registration<'_> {
         );
     }
 
-    /// Replaces the contents of `out` by a deregistration.
+    /// Replaces the contents of `out` with an HTTP deregistration request.
     pub fn deregister(&self, out: &mut Vec<u8>, authority: &str) {
         write_request(
             out,
@@ -167,7 +167,7 @@ impl Registration<'_> {
         write_request(out, "PUT", authority, &target);
     }
 
-    /// Creates a request over gRPC. `kind` is [`REGISTER`] or [`DEREGISTER`].
+    /// Creates a gRPC request. `kind` is [`REGISTER`] or [`DEREGISTER`].
     #[must_use]
     pub fn message<'m>(&'m self, kind: &'static str, metadata: &[(&'m str, &'m str)]) -> InstanceRequest<'m> {
         InstanceRequest {
@@ -207,7 +207,7 @@ pub fn heartbeat_code(body: &[u8]) -> Option<u64> {
     answer.get("code")?.as_u64()
 }
 
-/// Creates an HTTP list with these instances in the format of the servers.
+/// Builds the JSON body of an HTTP instance list response, in Nacos' format.
 #[must_use]
 pub fn list_json(service: &str, instances: impl Iterator<Item = u32>) -> String {
     let hosts: Vec<String> = instances

@@ -56,7 +56,8 @@ impl ServerArguments {
         let Some(file) = &self.peers else { return Ok(None) };
         let mut comparison = Comparison::load(file)?;
         comparison.retain_peers(&self.peer)?;
-        // A baseline server is included only if it is named, because most of them store no instances.
+        // A baseline server is included only if it is named, because most baseline servers store no
+        // instances.
         if self.peer.is_empty() {
             comparison
                 .peers

@@ -37,7 +37,7 @@ pub struct Peer {
     /// How thoroughly the server's responses are checked. `length` is for the minimal baseline server.
     #[serde(default = "default_check")]
     pub check: VerificationLevel,
-    /// Name of the metric with the number of syncs, if it has one.
+    /// Name of the server's disk sync counter, if it exports one.
     #[serde(default)]
     pub sync_metric: String,
 }
@@ -72,7 +72,7 @@ pub struct RunningServer {
     children: Vec<Child>,
 }
 
-/// The server acknowledged a config and did not return it.
+/// Error for a config that the server acknowledged but did not return when read.
 #[derive(Debug)]
 struct ReadBackFailed(String);
 

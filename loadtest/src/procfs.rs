@@ -21,7 +21,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Returns the difference from an earlier measurement. Memory keeps its current value.
+    /// Returns the difference from an earlier measurement. Memory values are not subtracted.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         Self {
@@ -68,8 +68,8 @@ pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
     pids.iter().map(of).sum()
 }
 
-/// CPU time of the existing threads of a process by name. Threads whose names differ only by a final number are added
-/// up.
+/// CPU time of the existing threads of a process by name. Threads whose names differ only by a numeric suffix
+/// are added up.
 pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     let mut found = BTreeMap::<String, Duration>::new();
     for task in fs::read_dir(format!("/proc/{pid}/task"))? {

@@ -17,7 +17,7 @@ const IN_FLIGHT_MAX: usize = 4_096;
 /// Maximum number of bytes read at a time.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// A port that forwards to another one with a delay. It closes when this is dropped.
+/// A TCP proxy that forwards data with a delay. It stops on drop.
 #[derive(Debug)]
 pub struct Relay {
     /// Port on which the relay listens.

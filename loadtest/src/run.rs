@@ -39,11 +39,11 @@ pub struct Plan {
     pub name: String,
     /// `host:port` of each node. The connections are distributed over all nodes.
     pub addresses: Vec<String>,
-    /// The workload.
+    /// Type of request to send.
     pub work: Workload,
     /// Number of connections. Each has one request in flight.
     pub connections: usize,
-    /// Duration of the measured part.
+    /// Duration of the measurement, excluding the warm-up.
     pub duration: Duration,
     /// Duration of the warm-up, which is not counted.
     pub warm_up: Duration,
@@ -68,7 +68,7 @@ struct Shared {
     plan: Plan,
     addresses: Vec<SocketAddr>,
     contents: ContentGenerator,
-    /// True during the measured part. Latencies and counts are recorded only then.
+    /// True during the measurement phase. Latencies and counts are recorded only then.
     measuring: AtomicBool,
     start: Instant,
     end: Instant,
@@ -225,7 +225,7 @@ fn build_results(
     }
     errors.add(lost);
     let plan = &shared.plan;
-    #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let per_second = operations as f64 / seconds;
     let mut figures = RunResults {
         name: plan.name.clone(),
@@ -249,7 +249,7 @@ fn build_results(
     figures
 }
 
-/// A connection of the load.
+/// A load-generating client with one connection.
 struct Client {
     shared: Arc<Shared>,
     number: usize,
@@ -328,7 +328,7 @@ impl Client {
         let connections = self.shared.plan.connections;
         #[expect(
             clippy::cast_precision_loss,
-            reason = "numbers of requests stay far below 2^52"
+            reason = "the values are far below 2^52, so they fit in an f64 exactly"
         )]
         let nth = f64::from(self.begun) * connections as f64 + self.number as f64;
         let due = self.shared.start + Duration::from_secs_f64(nth / rate);
@@ -518,7 +518,8 @@ pub(crate) fn check_response(status: u16, body: &[u8], right: bool) -> Result<()
     }
 }
 
-/// Number of keys that connection `number` writes round-robin: its part of all keys, at least one.
+/// Number of keys that connection `number` writes round-robin: an equal fraction of all keys, and at least
+/// one.
 fn own_key_count(plan: &Plan, number: usize) -> usize {
     let keys = plan.keys.max(1) as usize;
     let connections = plan.connections.max(1);

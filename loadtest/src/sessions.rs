@@ -83,7 +83,7 @@ pub struct IdlePlan {
     pub addresses: Vec<String>,
     /// Number of connections.
     pub clients: usize,
-    /// Duration after all connections are open.
+    /// How long the connections are held after all are open.
     pub duration: Duration,
     /// Interval between two heartbeats of a connection.
     pub beat: Duration,
@@ -97,7 +97,7 @@ pub struct IdlePlan {
     pub seed: u64,
 }
 
-/// State of the run at one moment. Counts begin with the run.
+/// A progress report of an idle run. Counts are cumulative.
 #[derive(Debug, Clone, Serialize)]
 pub struct IdleReport {
     /// Name of the server.
@@ -116,7 +116,7 @@ pub struct IdleReport {
     pub beat_us: Latency,
     /// Resident memory of the servers, in MiB.
     pub server_rss_mib: Option<f64>,
-    /// Growth of this memory per connection since before the first one, in KiB.
+    /// Growth of the servers' resident memory per connection, in KiB.
     pub server_kib_per_client: Option<f64>,
     /// CPU time of the servers since the last report, in percent of one core.
     pub server_cpu_percent: Option<f64>,
@@ -236,7 +236,7 @@ impl<'p> IdleConnections<'p> {
         self.tasks.spawn(heartbeat_loop(sdk, first, beat, found))
     }
 
-    /// Time of the next replacement; far in the future if there is none.
+    /// Time at which the next connection is replaced; far in the future if churn is disabled.
     fn next_churn_time(&self, begin: Instant) -> Instant {
         let rate = self.plan.churn_per_second;
         if rate <= 0.0 || self.clients.is_empty() {
@@ -268,7 +268,7 @@ impl<'p> IdleConnections<'p> {
         since: Duration,
     ) -> IdleReport {
         let known = |value: f64| (!self.plan.pids.is_empty()).then_some(value);
-        #[expect(clippy::cast_precision_loss, reason = "bytes and counts stay far below 2^52")]
+        #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
         let (rss, empty, clients) = (
             usage.rss_bytes as f64,
             empty_bytes as f64,

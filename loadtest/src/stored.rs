@@ -15,7 +15,7 @@ use crate::run::{
 /// Number of connections that publish or verify the configs.
 const SETUP_CONNECTIONS: usize = 32;
 
-/// Publishes version 0 of every key, and waits until every address returns the last ones.
+/// Publishes version 0 of every key, and waits until every address returns the last published configs.
 pub(crate) async fn publish_all(
     plan: &Plan,
     addresses: &[SocketAddr],
@@ -32,7 +32,7 @@ pub(crate) async fn publish_all(
             let found = wait_for_version(plan, contents, *address, &mut connection, key, 0).await?;
             anyhow::ensure!(
                 found,
-                "{address} does not serve what was published before the run (key {key})"
+                "{address} does not return a config published before the run (key {key})"
             );
         }
     }

@@ -23,7 +23,7 @@ use crate::procfs;
 use crate::run::resolve;
 use crate::sessions::open_many;
 
-/// Number of connections that release the servers.
+/// Number of connections that release (publish) the MCP servers.
 const RELEASE_CONNECTIONS: usize = 32;
 
 /// Request timeout.
@@ -130,7 +130,7 @@ pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPol
     let after = procfs::usage(&plan.pids)?;
     let answers = found.answers.load(Ordering::Relaxed) - answers;
     let latency_us = Latency::from_histogram(&found.latencies.lock().unwrap_or_else(PoisonError::into_inner));
-    #[expect(clippy::cast_precision_loss, reason = "bytes and counts stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     Ok(McpPollingResults {
         servers: plan.servers,
         release_seconds,

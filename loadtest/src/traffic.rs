@@ -64,7 +64,7 @@ fn parse_socket_line(line: &str, pids: &[u32]) -> Option<((SocketAddr, SocketAdd
     let sent = line
         .split_ascii_whitespace()
         .find_map(|word| word.strip_prefix("bytes_sent:"));
-    // This field is missing as long as nothing was sent.
+    // `ss` omits this field until data has been sent.
     Some(((own, other), sent.map_or(Some(0), |sent| sent.parse().ok())?))
 }
 

@@ -20,7 +20,7 @@ use crate::grpc::{ClientOptions, PushHandler, Sdk, parse_success};
 use crate::naming::GROUP;
 
 const SERVICE: &str = "wide";
-/// One in this many subscribers decompresses its lists and checks them.
+/// One in every N subscribers decompresses and verifies its instance lists.
 const VERIFY_ONE_IN: usize = 100;
 /// Size of the large config.
 const CONFIG_BYTES: usize = 10_000_000;
@@ -79,7 +79,7 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
     .await?;
     let seconds = started.elapsed().as_secs_f64();
     let checking = count.div_ceil(VERIFY_ONE_IN);
-    anyhow::ensure!(complete.load(Relaxed) == checking, "a list is missing instances");
+    anyhow::ensure!(complete.load(Relaxed) == checking, "a pushed instance list is incomplete");
     Ok(vec![
         ("instances", instances as f64),
         ("subscribers", count as f64),

@@ -17,7 +17,7 @@ use crate::metrics::metric;
 use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
 
-/// Time for the pushes that follow the last request.
+/// Time to wait for pending pushes after the last request.
 const SETTLE_DELAY: Duration = Duration::from_secs(2);
 /// How long a node with all instances is observed. Each of its periodic tasks runs during this time.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(70);
@@ -26,8 +26,8 @@ const READ_INTERVAL: Duration = Duration::from_millis(5);
 /// Maximum number of instances that one connection registers.
 const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 
-/// Measures listeners or subscriptions. The first of each client counts towards the client's own cost, because it
-/// starts the client's task.
+/// Measures the memory per listener or subscription. A client's first watch starts its task on the server, so
+/// it counts as per-client overhead.
 pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<LabelledResults> {
     let are_listeners = case == Case::Listeners;
     let count = plan.scale_count(18_000);

@@ -206,7 +206,7 @@ pub(super) async fn run_application(company: Arc<SimulatedApplications>, number:
     }
 }
 
-/// Connects to a node and stays there until something fails.
+/// Runs an application against one node until a request or the connection fails.
 async fn run_on_node(
     company: &Arc<SimulatedApplications>,
     number: usize,

@@ -1,6 +1,6 @@
 //! A subscriber's view of one service. Applications are numbered, and each gives its instance an increasing version.
 
-/// Number of applications in a service. Those of service `s` have the numbers from `s * SERVICE_SIZE` on.
+/// Number of applications per service. Application numbers of service `s` start at `s * SERVICE_SIZE`.
 pub(super) const SERVICE_SIZE: usize = 10;
 
 /// The last list of a service that a subscriber has accepted.

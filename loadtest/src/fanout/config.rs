@@ -15,7 +15,7 @@ use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushM
 use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::{GROUP, resolve};
 
-/// Performs the measurement.
+/// Measures the time from a config publish until each listener is notified.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;

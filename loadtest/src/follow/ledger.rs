@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
-/// Time after its registration from which an instance must be in every list. The successor of a killed node starts to
-/// sync within this time.
+/// Maximum time from registration until an instance must appear in every list. If the syncing node is killed,
+/// the new leader resumes the sync within this time.
 const VISIBILITY_DEADLINE: Duration = Duration::from_secs(15);
 
 /// One of the two registries.

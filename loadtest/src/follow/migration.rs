@@ -227,7 +227,7 @@ async fn restart_r_nacos(
         }
         anyhow::ensure!(
             started.elapsed() < RECOVERY_TIMEOUT,
-            "r-nacos did not recover its instances in time"
+            "timed out waiting for r-nacos to recover its instances"
         );
         sleep(POLL_INTERVAL).await;
     }

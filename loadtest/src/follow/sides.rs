@@ -27,7 +27,7 @@ pub(super) const GROUP: &str = crate::naming::GROUP;
 pub struct Server {
     /// Path of the program.
     pub path: PathBuf,
-    /// Whether it is r-nacos.
+    /// Whether the binary is r-nacos rather than rnacos.
     pub is_r_nacos: bool,
 }
 
@@ -170,7 +170,7 @@ impl RegistryClient {
             if status == 200 {
                 return Ok(());
             }
-            // A new cluster reaches the feature level a moment after its start.
+            // A new cluster needs a moment after startup to reach the required feature level.
             let is_late = started.elapsed() > REQUEST_TIMEOUT;
             anyhow::ensure!(!is_late, "follow: {status} {}", String::from_utf8_lossy(&body));
             tokio::time::sleep(Duration::from_millis(200)).await;

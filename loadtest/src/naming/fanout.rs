@@ -25,7 +25,8 @@ const OTHER_INSTANCES: u32 = 9;
 /// Metadata key for the number of a change.
 pub const CHANGE_METADATA_KEY: &str = "change";
 
-/// Performs the measurement. `publishes` is the number of changes of the instance.
+/// Measures the time from an instance change until each subscriber is notified. `publishes` is the number of
+/// changes.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;

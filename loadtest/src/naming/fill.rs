@@ -146,13 +146,14 @@ pub struct FillResults {
 /// Results for a node that was killed and restarted.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub struct RestartResults {
-    /// Time from its start until it listed all instances, in seconds. It includes the time to request the lists.
+    /// Time from the node's restart until it listed all instances, in seconds. It includes the time to
+    /// request the lists.
     pub seconds: f64,
-    /// Time until it first returned a list with status 200.
+    /// Time until the node first returned an instance list with status 200.
     pub first_answer_seconds: f64,
     /// Number of incomplete lists that were returned with status 200, and how many of these were empty.
     pub partial: (u64, u64),
-    /// Traffic between the nodes during this time, in bytes.
+    /// Traffic between the nodes during the recovery, in bytes.
     pub peer_bytes: Option<u64>,
 }
 
@@ -260,12 +261,12 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     sleep(SETTLE_DELAY).await;
     let beats = owners.heartbeat_count();
     let rest = measure_idle(&plan, plan.rest).await?;
-    #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let per_second =
         owners.heartbeat_count().saturating_sub(beats) as f64 / plan.rest.as_secs_f64().max(1e-3);
     figures.beats_per_second = per_second;
     let usage = procfs::usage(&plan.pids)?;
-    #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let (grown, rss, nodes) = (
         usage.rss_bytes.saturating_sub(before.rss_bytes) as f64,
         usage.rss_bytes as f64,
@@ -384,7 +385,7 @@ async fn measure_idle(plan: &FillPlan, duration: Duration) -> anyhow::Result<Idl
     let seconds = started.elapsed().as_secs_f64().max(1e-3);
     let now = Traffic::measure_between_processes(&plan.pids);
     let cpu = procfs::usage(&plan.pids)?.since(before).cpu.as_secs_f64();
-    #[expect(clippy::cast_precision_loss, reason = "bytes and nodes stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let output = now
         .zip(traffic)
         .map(|(now, before)| now.bytes_since(&before) as f64 / seconds / plan.pids.len().max(1) as f64);

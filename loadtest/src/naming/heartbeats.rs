@@ -28,7 +28,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause after a failed request.
 const FAILURE_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Results of all connections.
+/// Registration and heartbeat statistics of all connections.
 #[derive(Debug)]
 pub struct HeartbeatStats {
     /// Acknowledged registrations.
@@ -132,7 +132,7 @@ impl HeartbeatClients {
         }
     }
 
-    /// Results so far.
+    /// Returns the statistics collected so far.
     #[must_use]
     pub fn stats(&self) -> &HeartbeatStats {
         &self.found

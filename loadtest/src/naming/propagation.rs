@@ -49,7 +49,7 @@ pub struct PropagationPlan {
     pub registrations: u32,
 }
 
-/// Results. Pairs have the values for HTTP and gRPC.
+/// Propagation delays of registrations. Each array has the HTTP value, then the gRPC value.
 #[derive(Debug, Clone, Serialize)]
 pub struct PropagationResults {
     /// Name of the server.
@@ -167,7 +167,7 @@ impl Node {
     }
 }
 
-/// Performs the measurement.
+/// Measures the time until each registration is visible on the other nodes.
 pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
     let addresses = resolve(&plan.addresses)?;
     anyhow::ensure!(

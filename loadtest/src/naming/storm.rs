@@ -28,17 +28,16 @@ use crate::sessions::open_many;
 /// Maximum time to open a connection and register over it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum time after the last restart until a subscriber has the complete list. After that it counts as missing.
+/// Timeout for a subscriber to receive the complete instance list after the last restart.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Interval at which the lists of the subscribers are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Time without pushes before the first restart. Then the pushes caused by registrations and subscriptions have
-/// ended.
+/// Time without pushes required before the first restart, so that pushes from the setup are not counted.
 const QUIET_PERIOD: Duration = Duration::from_secs(3);
 
-/// Number of restarts at the same time.
+/// Maximum number of concurrent instance restarts.
 const CONCURRENT_RESTARTS_MAX: usize = 64;
 
 /// Parameters of the measurement.
@@ -83,7 +82,7 @@ pub struct RollingRestartResults {
     pub missing: u64,
     /// Smallest number of restarted instances in the last list of any subscriber.
     pub fewest_restarted: u64,
-    /// CPU time of the servers, in seconds and in percent of one core.
+    /// CPU time of the servers, in seconds.
     pub server_cpu_seconds: Option<f64>,
     /// Highest resident memory of the servers, in MiB.
     pub server_rss_peak_mib: Option<f64>,
@@ -158,7 +157,7 @@ impl PushTracker {
         let json = push.json();
         self.pushes.fetch_add(1, Ordering::Relaxed);
         self.bytes.fetch_add(json.len() as u64, Ordering::Relaxed);
-        // Only the pushes of one client are parsed. Parsing those of all would cost more than the load itself.
+        // Parse only the first client's pushes: parsing all pushes would cost more than generating the load.
         if client == 0 {
             let hosts = count_pushed_instances(push, 0);
             self.fewest.fetch_min(hosts, Ordering::Relaxed);
@@ -208,7 +207,7 @@ fn count_pushed_instances(push: &Payload, from: u32) -> u64 {
     instances.iter().filter(|instance| **instance >= from).count() as u64
 }
 
-/// Performs the measurement.
+/// Restarts all instances, and measures the pushes that subscribers receive.
 pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
@@ -259,7 +258,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
     let fewest_restarted = (0..plan.clients).map(restarted_in).min().unwrap_or(0);
     drop(restarted);
     let known = !plan.pids.is_empty();
-    #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
+    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
     let peak_mib = usage.rss_peak_bytes as f64 / f64::from(1 << 20);
     Ok(RollingRestartResults {
         name: plan.name.clone(),

@@ -22,10 +22,10 @@ use crate::run::{
 use crate::stored::join_all;
 use crate::work::{VerificationLevel, Workload};
 
-/// Number of instances in a service that is listed.
+/// Number of instances in each queried service.
 pub(crate) const INSTANCES_PER_SERVICE: u32 = 10;
 
-/// Number of concurrent requests outside the measured part.
+/// Number of concurrent requests during setup and cleanup.
 const SETUP_CONCURRENCY: usize = 32;
 
 /// Maximum age of an instance without heartbeats that is checked after the run. After 15 s such an instance becomes
@@ -442,7 +442,7 @@ async fn deregister_all(
     join_all(of_part).await.map(|_| ())
 }
 
-/// Waits until the last services of a gRPC run are empty. The duration is not evaluated.
+/// Waits until the last services of a gRPC run are empty. The wait is not part of the results.
 async fn wait_until_deregistered(
     plan: &Plan,
     addresses: &[SocketAddr],
