@@ -1,11 +1,12 @@
 //! Use cases of the server, independent of protocols.
 //!
-//! Adapters (`http`, `grpc`) parse requests and render responses; everything in between is here, by topic. Each topic
-//! is a part of [`Services`] with its own fields. Requests and responses are plain values. [`Caller`] identifies the
-//! client.
+//! Adapters (`http`, `grpc`) parse requests and render responses; everything in between is here, with one
+//! module per feature. Each feature is a component of [`Services`] with its own fields. Requests and
+//! responses are plain values. [`Caller`] identifies the client.
 //!
-//! Dependencies between topics are acyclic, as listed in `tests/project/tidy/layers.txt`. A topic, and each of its
-//! background tasks, receives only the parts that it needs. Only the topics that combine all others use [`Services`].
+//! Dependencies between features are acyclic, as listed in `tests/project/tidy/layers.txt`. A feature, and
+//! each of its background tasks, receives only the components that it needs. Only the features that combine
+//! all others use [`Services`].
 
 pub mod access;
 pub mod activity;

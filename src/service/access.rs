@@ -62,7 +62,7 @@ pub struct Access {
     pub accounts: Accounts,
     log: ReplicatedLog,
     state: Arc<Reader>,
-    /// Coalesces the queries to the leader that precede denials.
+    /// Batches the ReadIndex requests with which this node catches up before it denies a request.
     freshness: ReadIndexBatcher,
     settings: settings::Access,
     tokens: TokenCache,
@@ -127,7 +127,7 @@ impl Access {
         }
     }
 
-    /// True if requests of this area are checked.
+    /// Whether requests to this API area require authentication.
     pub fn requires_auth(&self, area: ApiArea) -> bool {
         match self.login_requirement(area) {
             LoginRequirement::Never => false,
@@ -309,7 +309,7 @@ impl Access {
     /// read nothing.
     ///
     /// # Errors
-    /// As [`Access::check_permission`].
+    /// Same as [`Access::check_permission`].
     pub fn visibility_filter(
         &self,
         who: &Identity,
@@ -325,9 +325,9 @@ impl Access {
             .ok_or(AccessDenied::NotAllowed)
     }
 
-    /// Call before rejecting a client with these credentials. The user, password or permission may have just been
-    /// changed through another node, so this node catches up with the leader, using one query for all waiting requests.
-    /// Returns whether the check must be repeated.
+    /// Catches up with the leader before a client is rejected. The user, password or permission may have just
+    /// been changed through another node. All waiting requests share one ReadIndex. Returns whether the check
+    /// must be repeated.
     pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
             AccessDenied::NotAllowed | AccessDenied::OnlyForApplications => true,

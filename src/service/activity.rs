@@ -24,8 +24,8 @@ use engine::error::Result;
 /// Maximum time between rows of one AI registry entry that are merged into one change, in milliseconds.
 const MERGE_WINDOW_MS: u64 = 2_000;
 
-/// The search stops after this many consecutive rows that are too old. Isolated ones come from a node with a wrong
-/// clock.
+/// The search stops after this many consecutive rows that are too old. A few out-of-order rows can come from
+/// a node with a wrong clock.
 const CONSECUTIVE_OLD_ROWS_MAX: usize = 1_000;
 
 /// Number of rows that an export reads at a time.
@@ -101,7 +101,7 @@ impl Services {
     /// short even though more follow; `next` is set in that case. Blocks the thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn activity(
         &self,
         rights: &CallerPermissions,
@@ -148,7 +148,7 @@ impl Services {
     /// Writes all changes of [`Services::activity`], as one line of JSON each.
     ///
     /// # Errors
-    /// The tables cannot be read, or `out` fails.
+    /// Reading from storage fails, or `out` fails.
     pub fn export_activity(
         &self,
         rights: &CallerPermissions,
@@ -344,7 +344,8 @@ impl ActivityFilter {
         let ActivityEntry { row, name, .. } = change;
         let texts = [&row.target, &row.user, &row.address, &row.reason];
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
-        // The registry creates these services for MCP servers. The row of the server already describes the change.
+        // Skip services that were created automatically for an MCP server: the server's own row already
+        // describes the change.
         let subject =
             AuditSubject::from_resource_string(change.kind, &row.target).and_then(|subject| subject.item);
         let is_made = change.kind == StoredKind::Service

@@ -38,7 +38,7 @@ use super::base::shared::SharedDependencies;
 use domain::ai::Object;
 use engine::error::{Error, Result};
 
-/// The parts of the AI registry.
+/// The AI registry: agents, MCP servers, prompts and skills.
 #[derive(Debug)]
 pub struct AiRegistry {
     /// Agents and their cards.

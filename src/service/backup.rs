@@ -102,7 +102,7 @@ impl Backups {
 
     pub(super) fn render_metrics(&self, page: &mut Page) {
         let results = self.results();
-        // Without automatic backups there is no value, so that no alert about an old backup is raised.
+        // Without automatic backups the metric is omitted, so that no stale-backup alert fires.
         let good_s = match &self.plan {
             Some(_) => results.good_ms as f64 / 1_000.0,
             None => f64::NAN,
@@ -141,10 +141,10 @@ impl Backups {
         self.state.stored_bytes()
     }
 
-    /// Checks for damage that would otherwise abort a backup partway.
+    /// Checks for corruption that would otherwise abort a backup partway.
     ///
     /// # Errors
-    /// A table of this node is damaged.
+    /// A table of this node is corrupt.
     pub fn check_tables(&self) -> engine::error::Result<()> {
         match self.state.verifier().latest_report().state.first() {
             Some(damage) => Err(engine::error::Error::Unavailable(format!(
@@ -157,7 +157,7 @@ impl Backups {
     /// Writes a backup. Blocks on disk I/O and on `out`.
     ///
     /// # Errors
-    /// `out` fails, or the tables cannot be read.
+    /// `out` fails, or reading from storage fails.
     pub fn write(&self, is_current: bool, scope: BackupScope, out: impl io::Write) -> io::Result<()> {
         self.state.write_backup(out, scope, |point, feature_level| {
             let manifest = Manifest {
@@ -175,7 +175,7 @@ impl Backups {
                     with_secrets => Some(with_secrets),
                 },
             };
-            // Cannot fail for strings and numbers.
+            // Serialization cannot fail: the manifest contains only strings and numbers.
             serde_json::to_vec(&manifest).unwrap_or_default()
         })
     }

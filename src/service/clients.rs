@@ -170,9 +170,9 @@ impl Clients {
         }
     }
 
-    /// Sets the adapter. Only the first call has an effect.
+    /// Registers the protocol adapter that owns the client connections. Only the first call has an effect.
     pub fn set_adapter(&self, clients: Arc<dyn ClientConnections>) {
-        // A second adapter with its own clients would require a list here.
+        // Only one adapter is supported; later calls are ignored.
         let _first = self.connected.set(clients);
     }
 

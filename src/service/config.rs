@@ -262,7 +262,7 @@ impl Configs {
     /// modified concurrently.
     ///
     /// # Errors
-    /// As [`Configs::prepare_publish`].
+    /// Same as [`Configs::prepare_publish`].
     pub fn prepare_metadata_update(
         &self,
         known: &EntryWithAuthor,
@@ -397,7 +397,7 @@ impl Configs {
     /// Removes configs by ID. Unknown IDs are ignored.
     ///
     /// # Errors
-    /// There are too many IDs; otherwise as [`Configs::remove`].
+    /// There are too many IDs; for other errors, see [`Configs::remove`].
     pub async fn remove_by_ids(&self, ids: &[ConfigId], caller: &Caller) -> Result<()> {
         if ids.len() > REMOVE_BATCH_MAX {
             return Err(Error::Invalid(format!(
@@ -428,8 +428,8 @@ impl Configs {
             .gray_version(key, VersionSelector::beta("").gray_name())
     }
 
-    /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan every config
-    /// of a namespace, so it must be called where blocking is allowed.
+    /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan
+    /// every config of a namespace, so call it from a blocking thread.
     pub fn search(&self, query: &Query, page: PageRequest, visible: &VisibilityFilter) -> Page<Arc<Entry>> {
         self.state.search(query, visible, page)
     }
@@ -448,10 +448,10 @@ impl Configs {
         self.state.try_for_each(query, visible, found)
     }
 
-    /// All details of the stable version of a config. Reads the tables, so it must be called where blocking is allowed.
+    /// All details of the stable version of a config. Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
         self.state.config_with_author(key).map_err(table_read_error)
     }

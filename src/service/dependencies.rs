@@ -21,8 +21,8 @@ use domain::naming::{Publisher, ServiceCounts};
 /// Maximum number of callers that are analysed; all are counted.
 const CALLERS_MAX: usize = 1_000;
 
-/// Maximum number of connections and addresses in a peer query. For any beyond this limit, configs and called services
-/// are missing.
+/// Maximum number of connections and addresses in a peer query. The configs and called services of additional
+/// clients are omitted.
 const QUERIED_CLIENTS_MAX: usize = 2_000;
 
 /// Maximum size of the names in a node's response, in bytes. Additional names are omitted.

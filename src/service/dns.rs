@@ -80,7 +80,7 @@ impl Dns {
         if self.serves_no_namespace() {
             return Lookup::Closed;
         }
-        // Checked before and after: the registry may become complete in between, or be reset.
+        // Check before and after the lookup: the registry may finish loading, or be reset, in between.
         let was_complete = self.is_registry_complete();
         let entry = self.with_name_index(|registry| registry.dns_entry(name));
         let is_certain =
@@ -139,7 +139,7 @@ impl Dns {
         })
     }
 
-    /// True if a service has no name although its namespace is served.
+    /// True if a service has no DNS name although its namespace is served.
     pub fn has_no_dns_name(&self, service: &ServiceKey) -> bool {
         let name = self.with_name_index(|registry| registry.dns_name(service, self.prefix_length_max()));
         !self.serves_no_namespace()

@@ -164,7 +164,7 @@ impl RegistrySync {
     /// Pauses, resumes or ends the sync. Resuming accepts a remote site that was restored from a backup.
     ///
     /// # Errors
-    /// There is no task; otherwise as for any write.
+    /// There is no task, or the Raft write fails.
     pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
         let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
@@ -176,7 +176,7 @@ impl RegistrySync {
     /// Confirms the removals that are awaiting operator confirmation.
     ///
     /// # Errors
-    /// As [`Follow::set_phase`].
+    /// Same as [`RegistrySync::set_phase`].
     pub async fn confirm_removals(&self, caller: &Caller) -> Result<()> {
         self.apply_sync_edit(SyncEdit::Confirm, caller).await
     }
@@ -184,7 +184,7 @@ impl RegistrySync {
     /// Clears the list of overwritten contents. They remain in the history.
     ///
     /// # Errors
-    /// As [`Follow::set_phase`].
+    /// Same as [`RegistrySync::set_phase`].
     pub async fn dismiss_overwritten(&self) -> Result<()> {
         let mut notes = Vec::new();
         self.for_each_overwritten(|about, agreed, _| {
@@ -193,11 +193,11 @@ impl RegistrySync {
         self.store_sync_records(notes).await
     }
 
-    /// The task and its progress; `None` if there is no sync task. Reads the tables, so it must be called where
-    /// blocking is allowed.
+    /// The task and its progress; `None` if there is no sync task. Reads from storage, so call it from a
+    /// blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn status(&self) -> Result<Option<SyncStatus>> {
         let Some((task, mut report)) = self.task_and_report()? else {
             return Ok(None);
@@ -289,7 +289,7 @@ impl RegistrySync {
     pub(super) fn render_metrics(&self, page: &mut Page) {
         let seen = self.cached_task().clone();
         let now_ms = clock::wall_ms();
-        // Without a running task there is no value, so that no alert is raised.
+        // Omit the lag metric when no sync is running, so that no alert fires.
         let lag_s = match &seen {
             Some((task, report)) if task.phase == SyncPhase::Running => {
                 // Before the first comparison, the lag is the time since the task started.

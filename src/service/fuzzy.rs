@@ -58,7 +58,7 @@ pub struct FuzzyWatch<K: GroupedKey> {
 
 #[derive(Debug)]
 struct PatternRequests<K> {
-    /// Patterns by text.
+    /// The watched patterns, keyed by pattern string.
     patterns: BTreeMap<Arc<str>, RequestedPattern<K>>,
 }
 
@@ -87,7 +87,7 @@ struct PatternUpdates<K> {
     texts: BTreeSet<Arc<str>>,
     /// New client requests, each with the names that the client may see.
     said: Vec<(Arc<str>, PatternWatchRequest<K>, VisibilityFilter)>,
-    /// Changed permissions for other patterns.
+    /// Updated visibility filters for the patterns without a new request.
     visible: Vec<(Arc<str>, VisibilityFilter)>,
 }
 
@@ -516,7 +516,8 @@ impl<K: Watchable> FuzzyNotifier<K> {
         Some(known.pattern.clone())
     }
 
-    /// Sends all differences from what the client knows, because any name may have changed.
+    /// Queues every difference between the current names and those that the client knows. Used when any name
+    /// may have changed.
     fn enqueue_differences(&mut self, text: &str, matched: &BTreeSet<K>) {
         let Some(known) = self.patterns.get(text) else {
             return;

@@ -115,7 +115,7 @@ impl Importer {
     /// Topics of import warnings that do not apply, because the settings of this node already cover them.
     pub fn satisfied_topics(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
-            // The notice about all health checks is sufficient.
+            // If all health checks are off, the general warning already covers HTTP checks.
             HealthChecks::Off => vec![Topic::HttpChecks],
             HealthChecks::Tcp => vec![Topic::HealthChecks],
             HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
@@ -275,7 +275,7 @@ impl Importer {
             return Ok(Outcome::Equal.into());
         }
         let known = self.namespaces.get(known.as_public_str()).ok();
-        // Most files contain only the ID.
+        // Most export files contain only the namespace ID, without a name or description.
         if known.is_some() && name == id && description.is_empty() {
             return Ok(Outcome::Equal.into());
         }

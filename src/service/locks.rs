@@ -41,7 +41,7 @@ pub struct AppliedLocks {
     state: Arc<Reader>,
     known: Mutex<LockTable>,
     offered: Notify,
-    /// Notified when a lock exists.
+    /// Wakes the task that waits for the first lock to be created.
     begun: Notify,
 }
 
@@ -60,7 +60,7 @@ struct TrackedLock {
 }
 
 impl Locks {
-    /// `applied` must be notified of changes of the state.
+    /// Creates the lock service. `applied` must be notified of state changes.
     pub fn new(shared: &SharedDependencies, applied: Arc<AppliedLocks>) -> Locks {
         Locks {
             log: shared.log.clone(),
@@ -79,7 +79,7 @@ impl Locks {
     /// Executes an operation on a lock.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
         self.log.require_feature(Feature::Locks, "locks need")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
@@ -88,8 +88,8 @@ impl Locks {
         }
     }
 
-    /// Releases locks that are tied to a closed connection, and ends its waits. If that fails, they end with their
-    /// leases.
+    /// Releases locks that are tied to a closed connection, and cancels its pending lock requests. If that
+    /// fails, they are removed when they expire.
     pub async fn release_connection(&self, connection: &str) {
         let ends = self.applied.steps_of_connection(connection);
         for part in ends.chunks(domain::state::LOCK_EXPIRIES_MAX) {
@@ -137,7 +137,7 @@ impl AppliedLocks {
     /// Reads the locks from the replicated state.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn open(state: Arc<Reader>) -> Result<Arc<AppliedLocks>> {
         let locks = AppliedLocks {
             state,
@@ -234,8 +234,8 @@ impl AppliedLocks {
         over.take(count).collect()
     }
 
-    /// The waits and leases that end with a connection: its waits, and locks whose owner is identified only by the
-    /// connection.
+    /// The waits and leases to cancel when a connection closes: its pending lock requests, and the locks
+    /// whose owner is identified only by the connection.
     fn steps_of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
         let known = self.lock_table();
         let mut ends = Vec::new();

@@ -44,7 +44,7 @@ impl Namespaces {
     /// Implicit namespaces: those that were never created, but have configs, prompts or skills. Blocks the thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn implicit_namespaces(&self) -> Result<Vec<Summary>> {
         let mut ids: BTreeSet<_> = self.state.config_namespaces().into_iter().collect();
         let resources = self.state.for_each_resource(|key, _| ids.extend([key.namespace]));
@@ -78,7 +78,7 @@ impl Namespaces {
     /// The number of resources of each kind in a namespace, which may be implicit. Blocks the thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn resource_counts(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
         self.state.object_counts(id).map_err(table_read_error)
     }
@@ -91,7 +91,7 @@ impl Namespaces {
     /// Creates a namespace. If the ID is blank, a random UUID is used. A dry run only validates the ID and name.
     ///
     /// # Errors
-    /// The ID or the name is invalid, or the ID is taken; otherwise as for any write.
+    /// The ID or the name is invalid, the ID is taken, or the Raft write fails.
     pub async fn create(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let id = if id.trim().is_empty() {
             uuid_v4(rand::random())
@@ -119,7 +119,7 @@ impl Namespaces {
     /// Changes name and description of a namespace. It is not an error if the namespace does not exist, as in Nacos.
     ///
     /// # Errors
-    /// The name is invalid; otherwise as for any write.
+    /// The name is invalid, or the Raft write fails.
     pub async fn update(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
         let wanted = validated_data(key.clone(), name, description)?;
@@ -136,7 +136,7 @@ impl Namespaces {
     /// Nacos.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn delete(&self, id: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
         if key.is_default() {

@@ -117,7 +117,7 @@ impl NewInstance<'_> {
         };
         bugs::inject_instance_bug(&mut instance);
         check_metadata(&instance.metadata, metadata_max)?;
-        // This rule applies only to registrations; reading allows more names.
+        // Underscores in cluster names are rejected only at registration; queries accept them.
         if endpoint.cluster.contains('_') {
             return Err(Error::Invalid(format!(
                 "Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {})",
@@ -278,7 +278,7 @@ impl ServiceRegistry {
     /// Deregisters an instance, even if this node does not know it.
     ///
     /// # Errors
-    /// This node is still starting; for a persistent instance also as for any write.
+    /// This node is still starting, or the Raft write for a persistent instance fails.
     pub async fn deregister(
         &self,
         service: ServiceKey,
@@ -308,7 +308,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// The kind of an instance for which the client specified none: that of the existing instance, or that of the
+    /// Infers whether an instance is ephemeral or persistent, from the existing instance or else from its
     /// service. `None` if this node knows neither.
     fn known_instance_kind(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
         self.discovery.with_registry(|registry, _| {
@@ -320,8 +320,8 @@ impl ServiceRegistry {
         })
     }
 
-    /// As [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still unknown, returns the default
-    /// set by operators.
+    /// Like [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still
+    /// unknown, returns the default set by operators.
     async fn kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
@@ -336,7 +336,7 @@ impl ServiceRegistry {
     /// heartbeat in milliseconds, or `None` if the instance is unknown and the client must register.
     ///
     /// # Errors
-    /// As [`ServiceRegistry::register`].
+    /// Same as [`ServiceRegistry::register`].
     pub async fn heartbeat(
         &self,
         service: ServiceKey,

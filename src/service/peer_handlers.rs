@@ -1,4 +1,4 @@
-//! Handles peer queries ([`super::peer_queries`]) by dispatching them by topic.
+//! Handles peer queries ([`super::peer_queries`]) by dispatching each to the responsible service.
 
 use std::sync::Arc;
 

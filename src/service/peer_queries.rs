@@ -65,7 +65,7 @@ pub(super) enum PeerQuery {
         /// MD5s of the latest versions, by gray name. The stable version has an empty name.
         newest: BTreeMap<String, String>,
     },
-    /// Notifies the listeners of a config that do not have the latest version again. Returns their number.
+    /// Resends the change notification to the outdated listeners of a config. Returns their number.
     NotifyLate {
         /// ID of the namespace.
         namespace: String,
@@ -166,7 +166,7 @@ pub(super) enum PeerQuery {
         /// Without a service, selects the connections from this address that listened to configs.
         ip: String,
     },
-    /// The deliveries of the node to the webhook with this ID. Returns a list.
+    /// The node's delivery attempts for the webhook with this ID. Returns a list.
     Deliveries(String),
     /// Problems that only the node knows about. Returns a set of alerts, for webhooks.
     Troubles {},
@@ -288,7 +288,7 @@ pub struct PeerQuerier {
 }
 
 impl PeerQuerier {
-    /// Queries the members that `consensus` knows. `stopping` cancels pending queries.
+    /// Creates a querier for the members that `consensus` knows. `stopping` cancels pending queries.
     pub fn new(
         consensus: Handle,
         discovery: Arc<Discovery>,
@@ -329,7 +329,7 @@ impl PeerQuerier {
         answers.pop().and_then(|(_, answer)| answer)
     }
 
-    /// As [`PeerQuerier::query_selected`], for a thread that may block.
+    /// Like [`PeerQuerier::query_selected`], for a blocking thread.
     pub(super) fn query_blocking<T>(
         &self,
         question: &PeerQuery,

@@ -68,7 +68,7 @@ impl Proposals {
     /// require an administrator. [`ScheduledTime::is_guarded`] is set here.
     ///
     /// # Errors
-    /// The edit is rejected, or some nodes do not support it yet; otherwise as for any write.
+    /// The edit is rejected, some nodes do not support it yet, or the Raft write fails.
     pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<u64> {
         self.prepare_edit(caller, &mut edit).await?;
         self.commit(caller, edit).await
@@ -78,7 +78,7 @@ impl Proposals {
     /// have.
     ///
     /// # Errors
-    /// Those of [`Proposals::edit`].
+    /// Same as [`Proposals::edit`].
     pub async fn dry_run_edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
         self.prepare_edit(caller, &mut edit).await?;
         let author = caller.author();
@@ -87,7 +87,7 @@ impl Proposals {
     }
 
     async fn prepare_edit(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
-        // An area without authentication does not identify the client.
+        // Callers are anonymous in an API area without authentication, but a proposal needs an author.
         if caller.address.is_some()
             && self.access.requires_auth(ApiArea::Access)
             && !self.access.requires_auth(caller.area)
@@ -341,7 +341,7 @@ impl Proposals {
                 "at most {RULES_MAX} rules can be set per request"
             )));
         }
-        // With a higher number of approvals, neither the configs nor the rule could ever be changed.
+        // Cap the required approvals; otherwise a rule could block all changes to its configs and to itself.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
             return Err(Error::Invalid(format!(
                 "a rule can require at most {APPROVALS_MAX} approvals"
@@ -378,7 +378,7 @@ impl Proposals {
         found.ok_or_else(|| rejection_error(ProposalError::Missing))
     }
 
-    /// Reads the tables on a thread that may block.
+    /// Reads from storage on a blocking thread.
     async fn read_tables<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
@@ -450,7 +450,7 @@ fn validate_edit(
     }
     if text > COMMENT_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the text exceeds the maximum length of {COMMENT_BYTES_MAX}"
+            "the reason or comment exceeds the maximum length of {COMMENT_BYTES_MAX}"
         )));
     }
     Ok(())

@@ -3,7 +3,7 @@
 //!
 //! | Stage | Purpose |
 //! |---|---|
-//! | plan | a topic turns a request into a [`Release`], without side effects |
+//! | plan | a service turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
 //! | check | validates the size, the owner of the namespace, and the syntax of the contents |
 //! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::routing::ReleaseOptions) |
@@ -98,7 +98,8 @@ impl Releases {
         }
     }
 
-    /// Executes a release atomically, using the route that the caller requested.
+    /// Executes a release atomically, as the caller's options specify: immediately, as a proposal, or as a
+    /// dry run.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
@@ -118,7 +119,7 @@ impl Releases {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
                 if !self.state.has_feature(Feature::AiProposals) {
-                    // Older nodes know only the permissions for the configs.
+                    // Older nodes check permissions only per config, not per AI registry entry.
                     release.subject = None;
                 }
                 let edit = to_proposal_edit(proposing, reason, release);
@@ -129,7 +130,7 @@ impl Releases {
         Ok(released)
     }
 
-    /// Whether every node of the cluster supports release routes.
+    /// Whether every node of the cluster supports release options.
     pub fn is_supported_by_all_nodes(&self) -> bool {
         self.state.has_feature(Feature::AiProposals)
     }
@@ -316,7 +317,8 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
     }
 }
 
-/// Sets the caller's reason on the steps. A proposal has one reason for all of its steps, which is returned.
+/// Attaches the caller's reason to the steps. For a proposal, returns the single reason that covers all
+/// steps.
 fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     let reason = &caller.routing.reason;
     if caller.routing.proposal.is_some() {

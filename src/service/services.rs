@@ -9,8 +9,8 @@ use super::{
     webhooks,
 };
 
-/// The interface for adapters. There is one per server, shared by all connections. Its own methods are those that need
-/// several parts.
+/// The service layer that the HTTP and gRPC adapters call. There is one per server, shared by all
+/// connections. Its methods implement the use cases that span several services.
 #[derive(Debug)]
 pub struct Services {
     /// Users, permissions and the audit log.

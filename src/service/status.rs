@@ -11,8 +11,8 @@ use engine::discovery;
 pub enum Probe {
     /// Checks whether this node should receive new clients.
     LoadBalancer,
-    /// The load balancer check for Kubernetes, which sends clients only to ready pods, so this does not wait for
-    /// clients to register.
+    /// The Kubernetes readiness probe. Like `LoadBalancer`, but does not wait for clients to register,
+    /// because Kubernetes routes clients only to ready pods.
     Pod,
     /// Checks that this node is ready and needs no operator attention.
     Health,
@@ -47,7 +47,7 @@ impl Services {
             .map_err(|error| format!("the service registry is not ready yet: {error}"))
     }
 
-    /// The response of `/v1/console/server/state`: a flat map of strings or null, as recorded from Nacos 2.5.1.
+    /// The response of `/v1/console/server/state`: a flat map of strings or null, as observed in Nacos 2.5.1.
     pub fn server_state(&self) -> Map<String, Value> {
         let members = self
             .cluster

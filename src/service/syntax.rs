@@ -53,7 +53,7 @@ impl SyntaxChecker {
     /// Replaces the rules of a namespace, even if the stored ones cannot be read.
     ///
     /// # Errors
-    /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
+    /// There are too many patterns, some nodes do not support syntax checks yet, or the Raft write fails.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
         self.log
             .require_feature(Feature::SyntaxCheck, "the syntax check needs")?;

@@ -37,12 +37,12 @@ pub struct UndoResult {
 }
 
 impl Services {
-    /// Reverts a release, in one namespace or in all, using the route that the caller requested. `None` if the history
-    /// has no such release. Changes made below feature level 4 belong to no release.
+    /// Reverts a release, in one namespace or in all, with the caller's release options. `None` if the
+    /// history has no such release. Changes made below feature level 4 belong to no release.
     ///
     /// # Errors
-    /// As [`Releases::execute`](super::release::Releases::execute). If an undo needs several log entries, the first ones may
-    /// have been committed; it can be retried.
+    /// Same as [`Releases::execute`](super::release::Releases::execute). If an undo needs several log
+    /// entries, the first ones may have been committed; it can be retried.
     pub async fn undo(
         self: &Arc<Self>,
         caller: &Caller,

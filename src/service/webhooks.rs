@@ -61,7 +61,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
-/// The hooks of the cluster.
+/// The webhooks of the cluster.
 #[derive(Debug)]
 pub struct Webhooks {
     log: ReplicatedLog,
@@ -77,12 +77,12 @@ pub struct Webhooks {
     findings: ArcSwapOption<AlertCheckResult>,
 }
 
-/// Wakes the tasks of the hooks when a hook has changed.
+/// Wakes the tasks of the webhooks when a webhook has changed.
 #[derive(Debug, Default)]
 pub struct WebhookWaker(Notify);
 
 impl WebhookWaker {
-    /// Wakes the webhook tasks if a hook has changed. Called on the applier's thread.
+    /// Wakes the webhook tasks if a webhook has changed. Called on the applier's thread.
     pub fn on_change(&self, events: &[Event]) {
         let is_of_hooks = |event: &Event| match event {
             Event::NamingSwitched { name, .. } => StoredKind::from_switch_name(name) == StoredKind::Webhook,
@@ -94,7 +94,7 @@ impl WebhookWaker {
     }
 }
 
-/// A hook for display, without its URL and secret.
+/// A webhook for display, without its URL and secret.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -109,10 +109,10 @@ pub struct HookStatus {
     pub form: Format,
     /// Language of chat messages.
     pub language: Language,
-    /// The events that the hook subscribes to.
+    /// The events that the webhook subscribes to.
     #[serde(flatten)]
     pub filter: WebhookFilter,
-    /// Whether the hook is enabled.
+    /// Whether the webhook is enabled.
     pub is_on: bool,
     /// Time since which deliveries have been failing, as Unix time in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -120,7 +120,7 @@ pub struct HookStatus {
     /// The last delivery error.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
-    /// Whether the server has stopped retrying. An operator must resume the hook.
+    /// Whether the server has stopped retrying. An operator must resume the webhook.
     pub is_stopped: bool,
     /// Number of changes that have not been sent yet, including those that the filter excludes.
     pub behind: u64,
@@ -143,10 +143,10 @@ impl Webhooks {
         }
     }
 
-    /// All hooks, by number. One that cannot be read is shown as stopped, with the error.
+    /// All webhooks, sorted by number. A webhook that cannot be read is shown as stopped, with the error.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn all(&self) -> Result<Vec<HookStatus>> {
         let end = self
             .state
@@ -187,7 +187,8 @@ impl Webhooks {
         })
     }
 
-    /// Whether a hook is enabled. A hook that cannot be read counts as enabled, so that its task reports the error.
+    /// Whether a webhook is enabled. A webhook that cannot be read counts as enabled, so that its task
+    /// reports the error.
     fn is_enabled(&self, number: u32) -> bool {
         self.hook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
@@ -197,8 +198,8 @@ impl Webhooks {
         (1..=HOOKS_MAX).any(|number| self.is_enabled(number))
     }
 
-    /// Waits until the condition is true. It is only re-evaluated when a hook changes, so a cluster without hooks does
-    /// no work here.
+    /// Waits until the condition is true. It is only re-evaluated when a webhook changes, so a cluster
+    /// without webhooks does no work here.
     async fn wait_until(&self, is_true: impl Fn(&Webhooks) -> bool) {
         loop {
             let changed = self.wakeups.0.notified();
@@ -224,12 +225,12 @@ impl Webhooks {
             .unwrap_or_default())
     }
 
-    /// Adds a hook, which is notified of changes from now on. Returns its number and its secret, which is shown only
-    /// once.
+    /// Adds a webhook, which is notified of changes from now on. Returns its number and its secret, which is
+    /// shown only once.
     ///
     /// # Errors
-    /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
-    /// write.
+    /// There are too many webhooks, a value is invalid, some nodes do not support webhooks yet, or the Raft
+    /// write fails.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
         self.log.require_feature(Feature::Webhooks, "webhooks need")?;
         if change.url.is_none() {
@@ -246,8 +247,8 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read the position while the hook number is still free, so that if another hook takes the number first,
-            // this position skips none of its changes.
+            // Read the audit log position while the webhook number is still free. If another webhook takes
+            // the number first, this position then skips none of its changes.
             let end = self.next_change_number().await?;
             let (number, position, free) = self.find_free_hook_number()?;
             let start = DeliveryPosition::restart_from_row(end, &position);
@@ -260,7 +261,8 @@ impl Webhooks {
         Err(documents::contention_error())
     }
 
-    /// The lowest unused hook number, and the documents of its position and its hook.
+    /// Returns the lowest unused webhook number, with the documents that will store the delivery position and
+    /// the webhook.
     fn find_free_hook_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
@@ -273,7 +275,7 @@ impl Webhooks {
         ))
     }
 
-    /// Validates a change and returns the changed hook.
+    /// Validates a change and returns the changed webhook.
     fn apply_change(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log
@@ -294,15 +296,15 @@ impl Webhooks {
         Ok(end.map_err(table_read_error)?.next)
     }
 
-    /// Changes a hook.
+    /// Changes a webhook.
     ///
     /// # Errors
-    /// There is no hook with this number, or a value is invalid; otherwise as for any write.
+    /// There is no webhook with this number, a value is invalid, or the Raft write fails.
     pub async fn update(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
         let before = self.require_hook(number)?;
         let was_on = before.is_on;
         if self.apply_change(before, &change)?.is_on && !was_on {
-            // Changes that were made while the hook was disabled are not sent.
+            // Changes that were made while the webhook was disabled are not sent.
             let end = self.next_change_number().await?;
             let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryPosition::restart_from_row(end, seen)));
             self.documents
@@ -316,10 +318,10 @@ impl Webhooks {
         self.documents.update::<Hook>(caller, &number, changed).await
     }
 
-    /// Removes a hook, even one that cannot be read.
+    /// Removes a webhook, even one that cannot be read.
     ///
     /// # Errors
-    /// There is no hook with this number; otherwise as for any write.
+    /// There is no webhook with this number, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removed = |seen: &DocumentSnapshot| {
             seen.exists()
@@ -333,7 +335,7 @@ impl Webhooks {
     /// next message reports how many there were. That also replaces a position that cannot be read.
     ///
     /// # Errors
-    /// There is no hook with this number; otherwise as for any write.
+    /// There is no webhook with this number, or the Raft write fails.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
         self.require_hook(number)?;
         let end = self.next_change_number().await?;
@@ -357,7 +359,7 @@ impl Webhooks {
     /// Sends a test message, and returns the response of the receiver.
     ///
     /// # Errors
-    /// There is no hook with this number. An unresponsive receiver is not an error.
+    /// There is no webhook with this number. An unresponsive receiver is not an error.
     pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
         let hook = self.require_hook(number)?;
         let message = message::test_message(&self.node, clock::wall_ms());

@@ -34,7 +34,7 @@ pub struct Accounts {
     stopping: Shutdown,
 }
 
-/// Filter for lists.
+/// Filter for lists of users, roles and permissions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AccessFilter<'a> {
     /// User name to match; empty for all users.
@@ -92,7 +92,7 @@ impl Accounts {
     /// Creates the first administrator and returns its name and password. A random password is used if none is given.
     ///
     /// # Errors
-    /// There is an administrator already, or the password is invalid; otherwise as for any write.
+    /// There is an administrator already, the password is invalid, or the Raft write fails.
     pub async fn create_first_administrator(
         &self,
         password: Option<&str>,
@@ -114,7 +114,7 @@ impl Accounts {
     /// Creates a user.
     ///
     /// # Errors
-    /// The name is taken or invalid, or the password is invalid; otherwise as for any write.
+    /// The name is taken or invalid, the password is invalid, or the Raft write fails.
     pub async fn create_user(&self, user: &str, password: &str, caller: &Caller) -> Result<()> {
         self.check_new_user(user)?;
         let password = self.hash_new_password(password).await?;
@@ -129,7 +129,7 @@ impl Accounts {
         Ok(())
     }
 
-    /// As [`Accounts::create_user`], with a password that is already hashed.
+    /// Like [`Accounts::create_user`], with a password that is already hashed.
     pub(super) async fn add_user(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
         self.check_new_user(user)?;
         self.apply_edit(
@@ -145,7 +145,7 @@ impl Accounts {
     /// Sets the password of a user. With `keep_tokens`, existing tokens stay valid until they expire.
     ///
     /// # Errors
-    /// The user does not exist, or the password is invalid; otherwise as for any write.
+    /// The user does not exist, the password is invalid, or the Raft write fails.
     pub async fn set_password(
         &self,
         user: &str,
@@ -174,7 +174,7 @@ impl Accounts {
     /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
     ///
     /// # Errors
-    /// The user is an administrator; otherwise as for any write.
+    /// The user is an administrator, or the Raft write fails.
     pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access_directory();
         if directory.has_binding(user, ADMINISTRATOR_ROLE) {
@@ -190,8 +190,8 @@ impl Accounts {
     /// Assigns a role to a user.
     ///
     /// # Errors
-    /// The user does not exist or already has the role, or the role is the administrator role; otherwise as for any
-    /// write.
+    /// The user does not exist or already has the role, the role is the administrator role, or the Raft write
+    /// fails.
     pub async fn bind_role(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         check_name("role", role)?;
         if role == ADMINISTRATOR_ROLE {
@@ -206,7 +206,7 @@ impl Accounts {
     /// audit log records this as an emergency, because a second administrator can approve the relaxation of a rule.
     ///
     /// # Errors
-    /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
+    /// The user does not exist or is an administrator, the feature level is below 5, or the Raft write fails.
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
         self.log.require_feature(
             Feature::LocalAdministrators,
@@ -238,7 +238,7 @@ impl Accounts {
     /// Removes a role from a user, or deletes the role if no user is given.
     ///
     /// # Errors
-    /// The user is the last administrator; otherwise as for any write.
+    /// The user is the last administrator, or the Raft write fails.
     pub async fn unbind_role(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
         let edit = match user.filter(|user| !user.is_empty()) {
             Some(user) => DirectoryEdit::Unbind {
@@ -253,7 +253,7 @@ impl Accounts {
     /// Adds or removes a permission.
     ///
     /// # Errors
-    /// The role does not exist, or an argument is invalid; otherwise as for any write.
+    /// The role does not exist, an argument is invalid, or the Raft write fails.
     pub async fn set_permission(
         &self,
         permission: RolePermission<'_>,
@@ -347,7 +347,7 @@ impl Accounts {
     /// Sets whether applications must authenticate. Applies to all nodes whose settings do not override it.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn require_logins(&self, required: bool, caller: &Caller) -> Result<()> {
         self.apply_edit(DirectoryEdit::RequireLogins(required), caller)
             .await

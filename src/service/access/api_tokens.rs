@@ -64,7 +64,8 @@ impl Accounts {
     /// Creates a token and returns it. Only its hash is stored, so it cannot be read again.
     ///
     /// # Errors
-    /// The name is taken or invalid, the role does not exist, or the validity is too long; otherwise as for any write.
+    /// The name is taken or invalid, the role does not exist, the validity is too long, or the Raft write
+    /// fails.
     pub async fn create_api_token(
         &self,
         name: &str,
@@ -100,7 +101,7 @@ impl Accounts {
     /// Revokes a token.
     ///
     /// # Errors
-    /// There is no token with this name; otherwise as for any write.
+    /// There is no token with this name, or the Raft write fails.
     pub async fn revoke_api_token(&self, name: &str, caller: &Caller) -> Result<()> {
         if self.state.access_directory().token(name).is_none() {
             return Err(Error::Invalid(format!("token {name} not found")));

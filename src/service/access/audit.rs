@@ -91,7 +91,7 @@ impl Access {
     /// rows than requested, or none, even though more follow; `next` is set in that case.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn search_audit_log(
         &self,
         wanted: &AuditFilter,
@@ -117,7 +117,7 @@ impl Access {
     /// Writes all rows that match the filter, newest first, as one line of JSON each.
     ///
     /// # Errors
-    /// The tables cannot be read, or `out` fails.
+    /// Reading from storage fails, or `out` fails.
     pub fn export_audit(&self, wanted: &AuditFilter, out: &mut impl Write) -> io::Result<()> {
         let mut written = Ok(());
         let read = self.state.for_each_audit_row(None, |number, record| {

@@ -1,4 +1,4 @@
-//! Deliberate bug in authentication, like those in `service/base/bugs.rs`.
+//! Fault injection for tests: a deliberate authentication bug. See `service/base/bugs.rs`.
 
 use super::connection_credentials::ConnectionCredentials;
 use domain::seeded::{Bug, is_enabled};

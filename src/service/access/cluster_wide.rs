@@ -10,13 +10,13 @@ use super::logins::{self, LoginRecord};
 use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 
-/// Interval at which a node polls its peers for logouts, which it may have missed during a restart or partition.
+/// Interval at which a node polls its peers for logouts, in case it missed any during a restart or partition.
 const LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Initial polling interval, used until a peer responds, such as after startup.
 const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Requests that would be rejected if logins were required, from all nodes and the last day.
+/// Requests that would be rejected if logins were required, as recorded on all nodes in the last 24 hours.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -49,7 +49,7 @@ pub struct ClusterAccess<'a> {
 }
 
 impl Access {
-    /// Returns a handle for access control operations that also query the other nodes through `others`.
+    /// Returns a handle for access control operations that also query the other nodes.
     pub fn cluster_wide<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
         ClusterAccess { access: self, others }
     }

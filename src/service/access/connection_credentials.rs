@@ -138,7 +138,7 @@ impl Access {
     /// Also returns whether the credentials are new on this connection.
     ///
     /// # Errors
-    /// As for [`Access::identify`].
+    /// Same as [`Access::identify`].
     pub async fn identify_on_connection(
         &self,
         shown: &ConnectionCredentials,
@@ -199,7 +199,7 @@ impl Access {
     /// Checks that at least one of these identities has the permission.
     ///
     /// # Errors
-    /// As for [`Access::check_permission`].
+    /// Same as [`Access::check_permission`].
     pub fn check_permission_for_any(
         &self,
         identities: &[Identity],

@@ -33,7 +33,7 @@ pub struct EffectivePermissions {
     schemars(rename = "PermissionRule")
 )]
 pub struct PermissionRule {
-    /// The role.
+    /// The role that has the permission.
     pub role: String,
     /// The resource, with `*` as a wildcard.
     pub resource: String,
@@ -45,7 +45,7 @@ pub struct PermissionRule {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct AccessDecision {
-    /// The resource.
+    /// The resource that was checked.
     pub resource: String,
     /// The permission that allows reading; `None` if it is not allowed.
     pub read: Option<PermissionRule>,

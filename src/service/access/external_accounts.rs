@@ -162,7 +162,7 @@ impl Access {
             .and_then(|user| user.company.clone());
         let known = known.filter(|known| &*known.account.source == LDAP && !known.has_left);
         let id = known.as_ref().map(|known| &*known.account.id);
-        // The second attempt handles a cached account whose user was deleted locally.
+        // Try twice: the first attempt may find a cached account whose user was deleted locally.
         for _ in 0..2 {
             let enter = async |login| self.record_external_login(login, from).await.map(drop);
             match ldap.check_credentials(user, password, id, enter).await {
@@ -268,8 +268,8 @@ impl Access {
     /// Links a user to an external account. The user can no longer log in with a local password.
     ///
     /// # Errors
-    /// The user does not exist or is the last administrator, or the account is already linked; otherwise as for any
-    /// write.
+    /// The user does not exist or is the last administrator, the account is already linked, or the Raft write
+    /// fails.
     pub async fn link_external_account(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
         check_name("source", &account.source)?;
         check_name("id", &account.id)?;
@@ -289,7 +289,7 @@ impl Access {
     /// Locks or unlocks a user. Locking revokes all tokens of the user.
     ///
     /// # Errors
-    /// The user does not exist, or is the last administrator; otherwise as for any write.
+    /// The user does not exist or is the last administrator, or the Raft write fails.
     pub async fn set_user_locked(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
         self.accounts.require_external_accounts_level()?;
         let user = user.into();

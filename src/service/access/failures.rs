@@ -22,7 +22,7 @@ const ADDRESS_LIMIT_FACTOR: u32 = 20;
 /// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`LoginFailureLimiter::evict`].
 const COUNTERS_MAX: usize = 100_000;
 
-/// An address together with a user, or an address alone.
+/// Key of a failed-login counter: a client address, optionally with a user name.
 type FailureCounterKey = (IpAddr, Option<Box<str>>);
 
 /// The address under which failures are counted. A single machine usually has an entire IPv6 /64 network, so those

@@ -27,7 +27,7 @@ impl Access {
     /// [`Error::Invalid`] if the command cannot succeed. Any other error can be retried.
     pub async fn run_local_command(&self, command: LocalCommand) -> Result<Vec<String>> {
         if !command.is_read_only() {
-            // Each change first compares with the stored users, which must not be stale.
+            // Catch up first: each change is validated against the stored users, which must not be stale.
             self.log.catch_up().await?;
         }
         let caller = Caller::without_permission_check(Identity::Machine, LOCAL_ADDRESS);

@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use super::tokens::constant_time_eq;
 use engine::clock;
 
-/// Validity of a token.
+/// Lifetime of a local token.
 const LOCAL_TOKEN_TTL: Duration = Duration::from_secs(600);
 
-/// Maximum number of valid tokens. An additional one evicts the oldest.
+/// Maximum number of valid tokens. Issuing another token evicts the oldest.
 const LOCAL_TOKENS_MAX: usize = 16;
 
 /// Prefix of local tokens. Tokens without it are ruled out without a lookup.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Access;
 use engine::clock;
 
-/// Maximum number of rows of each kind on a node; the oldest are dropped.
+/// Maximum number of successful and of failed login records per node; the oldest are dropped.
 const ROWS_MAX: usize = 10_000;
 
 /// Number of newest rows that are searched for an identical event.
@@ -27,7 +27,7 @@ pub(crate) const LISTED_MAX: usize = 1_000;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum LoginResult {
-    /// Successful.
+    /// The login succeeded.
     LoggedIn,
     /// Wrong user or password.
     Refused,

@@ -17,10 +17,10 @@ const CACHED_PASSWORDS_MAX: usize = 10_000;
 /// exists.
 const DUMMY_HASH: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
 
-/// Fingerprint of a user's hash and a password that reveals neither.
+/// Keyed hash of a password and the user's stored password hash. Neither can be recovered from it.
 pub(super) type PasswordFingerprint = [u8; 32];
 
-/// Verifies passwords.
+/// Verifies passwords against bcrypt hashes, and caches successful results.
 pub(super) struct PasswordVerifier {
     /// Random per-process key. Without it, cached fingerprints are useless for guessing passwords.
     key: [u8; 32],

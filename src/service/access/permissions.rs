@@ -1,4 +1,4 @@
-//! The permissions of the caller of one request, for resources that only the handler or the service knows.
+//! Permission checks for resources that are only known once the request is being handled.
 
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ impl CallerPermissions {
     /// Checks the permission for a resource.
     ///
     /// # Errors
-    /// As [`Access::check_caller_permission`].
+    /// Same as [`Access::check_caller_permission`].
     pub fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
         self.access
             .check_caller_permission(&self.caller, &AccessRequirement::Resource(*resource, action))
@@ -91,7 +91,7 @@ impl CallerPermissions {
     /// Checks the permission for an operation that affects all namespaces.
     ///
     /// # Errors
-    /// As [`Access::check_caller_permission`].
+    /// Same as [`Access::check_caller_permission`].
     pub fn require_administrator(&self) -> Result<()> {
         self.access
             .check_caller_permission(&self.caller, &AccessRequirement::Administrator)
@@ -121,7 +121,8 @@ impl CallerPermissions {
             .any(|kind| self.visibility_filter(kind, Some(namespace)).is_ok())
     }
 
-    /// As [`CallerPermissions::visibility_filter`] for all namespaces, for a list that is empty if the caller may read nothing.
+    /// Like [`CallerPermissions::visibility_filter`] for all namespaces, for a list that is empty if the
+    /// caller may read nothing.
     pub fn visibility_filter_or_empty(&self, kind: Kind) -> VisibilityFilter {
         self.visibility_filter(kind, None)
             .unwrap_or_else(|_denied| VisibilityFilter::nothing())

@@ -111,7 +111,7 @@ impl Access {
         Ok((welcome, arrival.page))
     }
 
-    /// The provider, and the key with which any node of the cluster can finish a login.
+    /// Returns the identity provider, and the shared key that lets any node complete an SSO login.
     fn provider_and_flow_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
         let unknown = SsoLoginError::Denied(AccessDenied::Starting);
         let oidc = self.company.oidc.as_ref().ok_or(unknown)?;

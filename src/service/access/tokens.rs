@@ -165,7 +165,7 @@ impl Access {
     /// Returns a new token for a console session, and its lifetime in seconds. `None` while the current token has more
     /// than half of its lifetime left, or if the session was logged out or revoked.
     pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
-        // Checks more than the signature: a former cluster's tokens may have been revoked by a restore.
+        // Validate the token fully, not just its signature: a restore from backup may have revoked it.
         self.token_user(token).ok()?;
         let (keys, now_s) = (self.keys()?, now_s());
         let claims = keys.verify_token(token, now_s).ok()?;
@@ -235,8 +235,8 @@ impl Access {
     }
 }
 
-/// The keys of a node. The first secret in its settings is used for signing once the other nodes know it. Until then,
-/// or if none is configured, the cluster secret is used.
+/// Derives this node's token keys. The first configured secret is used for signing once the other nodes know
+/// it. Until then, or if none is configured, the cluster secret is used.
 fn keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
     let (made, secrets) = (directory.secret(), directory.secrets());
     let own = own.map(TokenKeys::secrets).unwrap_or_default();

@@ -168,7 +168,7 @@ impl UnauthorizedRequestLog {
         self.add_to_row(request, answered, denied, now_ms, 1);
     }
 
-    /// Adds `more` requests to a row, which is created if necessary.
+    /// Increases the request count of a row by `more`, creating the row if necessary.
     fn add_to_row(
         &self,
         request: &UnauthorizedRequest<'_>,

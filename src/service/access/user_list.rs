@@ -80,7 +80,7 @@ impl Access {
         })
     }
 
-    /// The claim with the groups, if the provider did not send it at the last login.
+    /// The name of the groups claim, if the identity provider omitted it at the user's last login.
     fn missing_claim(&self, company: Option<&ExternalUser>) -> Option<String> {
         let oidc = self.company.oidc.as_ref()?;
         let lacks_groups = company.is_some_and(|company| company.lacks_groups);

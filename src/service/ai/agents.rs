@@ -60,7 +60,7 @@ impl Agents {
     /// Creates an agent, or releases a version as an SDK does.
     ///
     /// # Errors
-    /// The card is invalid, or an operator creates an agent that already exists; otherwise as for any release.
+    /// The card is invalid, an operator creates an agent that already exists, or the release fails.
     pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
         let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
@@ -81,7 +81,8 @@ impl Agents {
     /// Updates an agent as an operator does: adds a version, or marks an existing one as the latest.
     ///
     /// # Errors
-    /// The agent does not exist, or the version exists with different content; otherwise as [`Agents::release`].
+    /// The agent does not exist, or the version exists with different content; for other errors, see
+    /// [`Agents::release`].
     pub async fn update(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
         let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
@@ -314,7 +315,7 @@ impl Agents {
     /// Deletes one version of an agent, or the entire agent. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// As for any release.
+    /// The release fails.
     pub async fn delete(
         &self,
         namespace: &NamespaceId,
@@ -356,7 +357,8 @@ impl Agents {
         .await
     }
 
-    /// The service whose instances are the addresses of a version. The agent need not exist.
+    /// Returns the service in which the endpoints of an agent version are registered. The agent need not
+    /// exist.
     ///
     /// # Errors
     /// A name is invalid, or colons in the version produce the service name of another agent and the caller has no

@@ -63,8 +63,8 @@ impl McpServers {
     /// Registers an MCP server endpoint for a client that sends heartbeats.
     ///
     /// # Errors
-    /// There is no such server, the address is invalid, or the client may not write the service; otherwise as
-    /// [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
+    /// There is no such server, the address is invalid, or the client may not write the service; for other
+    /// errors, see [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
     pub async fn register_endpoint(
         &self,
         registration: &McpEndpointRegistration,
@@ -108,7 +108,7 @@ impl McpServers {
     /// Deregisters an endpoint of a client, regardless of the version that it serves. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// The client may not write the service; otherwise as
+    /// The client may not write the service; for other errors, see
     /// [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
     pub async fn deregister_endpoint(
         &self,

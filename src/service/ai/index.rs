@@ -47,7 +47,7 @@ struct McpNameIndex {
     /// Namespace, server name, and Data ID of its summary. If two servers have the same name, the first one wins.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
-    /// Number of changes of summaries and versions.
+    /// Number of changes to MCP server summaries and versions so far.
     changes: u64,
     /// Namespace, name and version of recently deleted versions.
     deleted: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,

@@ -22,7 +22,7 @@ use engine::error::{AiRejection, Error, Result};
 #[derive(Debug)]
 pub struct ServerJson {
     server: Object,
-    /// The configs that become fields, each with the name of its field.
+    /// Configs to embed in the JSON, each with its field name.
     parts: Vec<(&'static str, Arc<domain::config::Entry>)>,
 }
 
@@ -35,8 +35,8 @@ impl ServerJson {
         ServerJson { server, parts }
     }
 
-    /// Returns the total size of the embedded configs, if it is large. The server must then be rendered as an expensive
-    /// read, where blocking is allowed.
+    /// Returns the total size of the embedded configs, if it is large. The server must then be rendered as an
+    /// expensive read, on a blocking thread.
     pub fn size_if_large(&self) -> Option<usize> {
         let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
         (bytes > Self::LARGE_THRESHOLD_BYTES).then_some(bytes)
@@ -138,8 +138,8 @@ impl McpServers {
     /// back to the draft. Addresses in a service that the caller may not read are omitted.
     ///
     /// # Errors
-    /// As [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this node has not
-    /// loaded all instances yet.
+    /// Same as [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this
+    /// node has not loaded all instances yet.
     pub fn server_json(
         &self,
         namespace: &NamespaceId,
@@ -191,7 +191,7 @@ impl McpServers {
                 continue;
             };
             let key = ConfigKey::new(namespace, group, &data_id);
-            // An edited config can name the tools of another server.
+            // A manually edited config may reference the tools of another MCP server.
             let is_own = data_id.strip_prefix(id).is_some_and(|rest| rest.starts_with('-'));
             if !is_own
                 && self
@@ -270,7 +270,8 @@ impl McpServers {
         name: &str,
         caller: &Caller,
     ) -> Result<Vec<mcp::Address>> {
-        // An invalid service name refers to nothing. Edited configs and those written by rnacos 0.3 can contain one.
+        // An invalid service name refers to nothing. Such names occur in manually edited configs and in
+        // configs written by rnacos 0.3.
         let Ok(service) = referenced_service_key(service) else {
             return Ok(Vec::new());
         };

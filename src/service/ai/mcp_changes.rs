@@ -58,8 +58,8 @@ impl McpServers {
     /// Releases a version of a server. Returns its specification as it is stored.
     ///
     /// # Errors
-    /// The specification is invalid or conflicts with the stored one, or the caller has no permission for a referenced
-    /// service; otherwise as for any release.
+    /// The specification is invalid or conflicts with the stored one, the caller has no permission for a
+    /// referenced service, or the release fails.
     pub async fn release(
         &self,
         new: &McpRelease,
@@ -159,7 +159,8 @@ impl McpServers {
     ) -> Result<Option<IndexedMcpServer>> {
         let mut known = self.index.find(namespace, name);
         if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
+            // This is a rename. It cannot be proposed, because approvers would be checked only against the
+            // new name.
             known = self.index.find_by_id(namespace, id);
             if known.is_some() && caller.routing.proposal.is_some() {
                 return Err(Error::Invalid(
@@ -178,7 +179,7 @@ impl McpServers {
         Ok(known)
     }
 
-    /// Starts a release with the configs of a version whose specification is complete.
+    /// Builds a release that publishes the configs of a fully specified MCP server version.
     fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
@@ -193,7 +194,7 @@ impl McpServers {
                 StepPrecondition::Anything,
             );
             let Some(content) = content else {
-                // A version that is released again may have had this config before.
+                // Remove the config in case an earlier release of the same version created it.
                 self.store.add_removal_step(&mut release, key, expected, caller);
                 continue;
             };
@@ -257,7 +258,7 @@ impl McpServers {
     /// server.
     ///
     /// # Errors
-    /// There is no such server or version; otherwise as for any release.
+    /// There is no such server or version, or the release fails.
     pub async fn delete(
         &self,
         namespace: &NamespaceId,
@@ -306,7 +307,7 @@ impl McpServers {
     /// Changes the fields shared by all versions of a server. `change` also receives the server ID.
     ///
     /// # Errors
-    /// The server does not exist, or `change` fails; otherwise as for any release.
+    /// The server does not exist, `change` fails, or the release fails.
     pub async fn update_summary<T>(
         &self,
         namespace: &NamespaceId,
@@ -333,7 +334,8 @@ impl McpServers {
     /// Changes the state of a version, by default the draft. Returns the version and the new summary.
     ///
     /// # Errors
-    /// There is no such version, or its state does not allow this; otherwise as [`McpServers::update_summary`].
+    /// There is no such version, or its state does not allow this; for other errors, see
+    /// [`McpServers::update_summary`].
     pub async fn change_version_state(
         &self,
         namespace: &NamespaceId,

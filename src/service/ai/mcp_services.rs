@@ -24,7 +24,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// change the instances.
 const ASSIGNED_ADDRESS_KEY: &str = "__rnacos.ai.mcp.address__";
 
-/// A service with the instance that it must have.
+/// The direct endpoint of an MCP server version: a service and the instance to register in it.
 pub(super) struct DirectEndpoint(ServiceKey, Endpoint, Instance);
 
 impl McpServers {
@@ -140,7 +140,7 @@ impl McpServers {
                 let server = self
                     .stored_specification(&namespace, &name, known.id(), version)
                     .ok();
-                // An edited config can name another server.
+                // A manually edited config may contain the name of another MCP server.
                 let server = server.filter(|it| {
                     string_field(it, "name") == Some(&name) && mcp::specification_version(it) == Some(version)
                 });

@@ -30,11 +30,11 @@ pub struct AiResourceIndex {
 }
 
 impl AiResourceIndex {
-    /// Reads everything from the state, and must be notified of its changes. Reads tables, so it must be called where
-    /// blocking is allowed.
+    /// Loads the index from the replicated state. The caller must then forward state changes to the index.
+    /// Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn open(state: Arc<Reader>) -> std::result::Result<AiResourceIndex, ReadError> {
         let resources = AiResourceIndex {
             state,
@@ -105,14 +105,14 @@ impl AiResourceIndex {
             .ok_or_else(|| resource_not_found(key))
     }
 
-    /// A version of a skill. Must be called where blocking is allowed.
+    /// A version of a skill. Must be called from a blocking thread.
     pub(super) fn skill(&self, key: &Key, version: &str) -> Result<Skill> {
         let skill = Skill::from_zip(&self.content(key, version)?);
         skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
-    /// Sets the description of a skill to that of the version that clients receive after the change. Must be called
-    /// where blocking is allowed.
+    /// Sets the description of a skill to that of the version that clients receive after the change. Must be
+    /// called from a blocking thread.
     pub(super) fn with_current_description(
         &self,
         key: &Key,
@@ -153,7 +153,7 @@ fn resource_not_found(key: &Key) -> Error {
     Error::NotFound(format!("{} {} not found", key.kind.as_str(), key.name))
 }
 
-/// Checks a description or a message.
+/// Checks the length of a description or a commit message.
 ///
 /// # Errors
 /// The text is too long.
@@ -215,7 +215,7 @@ impl AiResources {
     /// permission.
     ///
     /// # Errors
-    /// As [`AiResources::get`].
+    /// Same as [`AiResources::get`].
     pub fn resolve_version(
         &self,
         key: &Key,
@@ -245,10 +245,10 @@ impl AiResources {
         self.applied.list_in_namespace(kind, namespace)
     }
 
-    /// The content of a version. Reads the tables, so it must be called where blocking is allowed.
+    /// The content of a version. Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The version does not exist, or the tables cannot be read.
+    /// The version does not exist, or reading from storage fails.
     pub fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         self.applied.content(key, version)
     }
@@ -256,7 +256,7 @@ impl AiResources {
     /// Changes an existing prompt or skill.
     ///
     /// # Errors
-    /// The resource does not exist, or `change` fails; otherwise as for any write.
+    /// The resource does not exist, `change` fails, or the Raft write fails.
     pub async fn update<T>(
         &self,
         key: &Key,
@@ -284,7 +284,7 @@ impl AiResources {
     /// Deletes a prompt or a skill with all of its versions. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// As for any release.
+    /// The release fails.
     pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<ReleaseResult> {
         self.store
             .check_write_permission(caller, &key.namespace, &key.name)?;

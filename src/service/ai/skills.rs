@@ -48,7 +48,7 @@ pub struct NewVersion {
     pub is_public: Option<bool>,
     /// Whether to replace an existing draft.
     pub overwrites: bool,
-    /// The version that must be the latest online one; empty if there must be none.
+    /// Precondition: the expected latest online version; empty if no version may be online.
     pub latest: Option<String>,
     /// Whether the version goes online immediately. If so, content identical to the newest version adds no version,
     /// unless a number is given.
@@ -136,7 +136,7 @@ impl AiResources {
     /// Adds a version to a prompt or skill, which may be new. Returns the version, and whether it was added.
     ///
     /// # Errors
-    /// A value is invalid, or there is another draft; otherwise as for any release.
+    /// A value is invalid, there is another draft, or the release fails.
     pub async fn add_version(
         &self,
         key: &Key,
@@ -161,8 +161,8 @@ impl AiResources {
                 }
             };
             let content = body.content(&new.message, caller).await?;
-            // This also applies if the newest version is offline: the same content must not reappear under another
-            // number.
+            // Skip duplicate content even if the newest version is offline: it must not reappear under
+            // another version number.
             if let Some(newest) = before
                 .highest_published_version()
                 .filter(|_| new.publishes && !has_number)
@@ -221,7 +221,7 @@ impl AiResources {
     /// Replaces the content of a draft.
     ///
     /// # Errors
-    /// There is no draft; otherwise as [`AiResources::add_version`].
+    /// There is no draft; for other errors, see [`AiResources::add_version`].
     pub async fn update_draft(
         &self,
         key: &Key,
@@ -247,7 +247,7 @@ impl AiResources {
         .await
     }
 
-    /// The content of a version, for a new one that is based on it.
+    /// Returns the content of an existing version as the starting point for a new version.
     ///
     /// # Errors
     /// The caller may not create a version, or the base version does not exist.
@@ -292,7 +292,7 @@ impl AiResources {
     /// Imports a version from a remote registry; see [`Resource::take`].
     ///
     /// # Errors
-    /// The version is invalid, or would be a second draft; otherwise as for any release.
+    /// The version is invalid or would be a second draft, or the release fails.
     pub async fn import_version(
         &self,
         copy: ExportedAiVersion,
@@ -333,26 +333,26 @@ impl AiResources {
             .map_err(invalid_skill_error)
     }
 
-    /// The files of a version of a skill. Must be called where blocking is allowed.
+    /// The files of a version of a skill. Must be called from a blocking thread.
     ///
     /// # Errors
-    /// The version does not exist, or the tables cannot be read.
+    /// The version does not exist, or reading from storage fails.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
         self.applied.skill(key, version)
     }
 
-    /// A version of a prompt. Must be called where blocking is allowed.
+    /// A version of a prompt. Must be called from a blocking thread.
     ///
     /// # Errors
-    /// The version does not exist, or the tables cannot be read.
+    /// The version does not exist, or reading from storage fails.
     pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
         Prompt::read(&self.content(key, version)?).map_err(invalid_prompt_error)
     }
 
-    /// A version of a prompt as clients get it. Must be called where blocking is allowed.
+    /// A version of a prompt as clients get it. Must be called from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn prompt_json(&self, key: &Key, stored: &StoredVersion) -> Result<Value> {
         let prompt = self.prompt(key, &stored.version)?;
         Ok(serde_json::json!({
@@ -364,8 +364,8 @@ impl AiResources {
         }))
     }
 
-    /// Hex SHA-256 of the files of a version, as served by the Agent Skills index. Cached, because computing it reads
-    /// the entire skill. Must be called where blocking is allowed.
+    /// Hex SHA-256 of the files of a version, as served by the Agent Skills index. Cached, because computing
+    /// it reads the entire skill. Must be called from a blocking thread.
     ///
     /// # Errors
     /// The skill cannot be read.

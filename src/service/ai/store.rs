@@ -95,7 +95,7 @@ impl Store {
             .check_permission(caller, Resource::service(service), action)
     }
 
-    /// Adds the publish of a config to a release.
+    /// Adds a step that publishes a config to the release.
     pub(super) fn add_publish_step(
         &self,
         release: &mut Release,
@@ -115,7 +115,7 @@ impl Store {
         Ok(())
     }
 
-    /// Adds the removal of a config to a release, if there is such a config.
+    /// Adds a step that removes a config to the release, if the config exists.
     pub(super) fn add_removal_step(
         &self,
         release: &mut Release,

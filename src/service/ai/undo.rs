@@ -133,7 +133,8 @@ fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, U
             .filter(|stored| stored.created_ms <= change.at_ms);
         let turned = match (state, same.map(|stored| stored.state)) {
             (State::Draft, _) => return Err(UndoEffect::Final),
-            // Clients that request its label would get no version, or a different one than before the release.
+            // Keep a labelled version online: otherwise clients that request the label would get no version,
+            // or a different one than before the release.
             (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
                 return Err(UndoEffect::Keep);
             }

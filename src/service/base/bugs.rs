@@ -16,7 +16,7 @@ use engine::discovery::Discovery;
 /// An address that no instance has (RFC 5737).
 const UNUSED_ADDRESS: &str = "192.0.2.0";
 
-/// Changes the namespace ID in the name of a config or a service ([`Bug::PublicApart`]).
+/// Fault injection: alters the namespace ID in the name of a config or a service ([`Bug::PublicApart`]).
 #[inline]
 pub(in crate::service) fn inject_namespace_bug(id: &str) -> &str {
     match id {
@@ -25,7 +25,8 @@ pub(in crate::service) fn inject_namespace_bug(id: &str) -> &str {
     }
 }
 
-/// Empties the response to a query for the configs held by clients ([`Bug::ClientsUnasked`]).
+/// Fault injection: empties the response to a query for the configs held by clients
+/// ([`Bug::ClientsUnasked`]).
 #[inline]
 pub(in crate::service) fn inject_client_metrics_bug(found: &mut BTreeMap<String, Value>) {
     if is_enabled(Bug::ClientsUnasked) {
@@ -33,13 +34,13 @@ pub(in crate::service) fn inject_client_metrics_bug(found: &mut BTreeMap<String,
     }
 }
 
-/// Changes the group in the name of a service ([`Bug::GroupsMixed`]).
+/// Fault injection: alters the group in the name of a service ([`Bug::GroupsMixed`]).
 #[inline]
 pub(in crate::service) fn inject_group_bug(name: &str) -> &str {
     if is_enabled(Bug::GroupsMixed) { "" } else { name }
 }
 
-/// Changes an instance sent by a client ([`Bug::WordsLost`]).
+/// Fault injection: alters an instance sent by a client ([`Bug::WordsLost`]).
 #[inline]
 pub(in crate::service) fn inject_instance_bug(instance: &mut Instance) {
     if is_enabled(Bug::WordsLost) {
@@ -48,8 +49,8 @@ pub(in crate::service) fn inject_instance_bug(instance: &mut Instance) {
     }
 }
 
-/// Handles the registration of an instance that any node lists already. True if it must be ignored
-/// ([`Bug::RedoChanges`], [`Bug::RedoIgnored`]).
+/// Fault injection: mishandles the re-registration of a known instance. Returns true if the registration must
+/// be ignored ([`Bug::RedoChanges`], [`Bug::RedoIgnored`]).
 #[inline]
 pub(in crate::service) fn inject_registration_bug(
     discovery: &Discovery,
@@ -61,8 +62,8 @@ pub(in crate::service) fn inject_registration_bug(
         && discovery.with_registry(|registry, _| inject_redo_bug(registry, service, endpoint, instance))
 }
 
-/// Handles the instances that a connection registers in a service. True if nothing is left to be done (as
-/// [`inject_registration_bug`], and [`Bug::BatchAdds`]).
+/// Fault injection: mishandles a batch registration. Returns true if the caller must skip the normal
+/// registration (see [`inject_registration_bug`], and [`Bug::BatchAdds`]).
 #[inline]
 pub(in crate::service) fn inject_batch_registration_bug(
     registry: &mut Registry,
@@ -104,7 +105,8 @@ fn inject_redo_bug(
     is_enabled(Bug::RedoIgnored)
 }
 
-/// Registers a persistent instance on this node only. True if that was done ([`Bug::PersistentForgotten`]).
+/// Fault injection: registers a persistent instance on this node only. Returns true if the bug was injected
+/// ([`Bug::PersistentForgotten`]).
 #[inline]
 pub(in crate::service) fn inject_persistent_instance_bug(
     discovery: &Discovery,
@@ -120,7 +122,7 @@ pub(in crate::service) fn inject_persistent_instance_bug(
     is_enabled(Bug::PersistentForgotten)
 }
 
-/// Changes the address of the instance to be deregistered to one that does not exist ([`Bug::NotDeregistered`]).
+/// Fault injection: redirects a deregistration to an unused address ([`Bug::NotDeregistered`]).
 #[inline]
 pub(in crate::service) fn inject_deregistration_bug(endpoint: &mut Endpoint) {
     if is_enabled(Bug::NotDeregistered) {
@@ -128,19 +130,20 @@ pub(in crate::service) fn inject_deregistration_bug(endpoint: &mut Endpoint) {
     }
 }
 
-/// True if heartbeats must be acknowledged without being handled ([`Bug::BeatsIgnored`]).
+/// Fault injection: whether heartbeats are acknowledged without being handled ([`Bug::BeatsIgnored`]).
 #[inline]
 pub(in crate::service) fn ignores_heartbeats() -> bool {
     is_enabled(Bug::BeatsIgnored)
 }
 
-/// True if the instances of a closed connection must stay ([`Bug::DeadStay`]).
+/// Fault injection: whether the instances of a closed connection stay registered ([`Bug::DeadStay`]).
 #[inline]
 pub(in crate::service) fn keeps_instances() -> bool {
     is_enabled(Bug::DeadStay)
 }
 
-/// Changes a query for instances ([`Bug::ClustersIgnored`], [`Bug::DisabledShown`]).
+/// Fault injection: alters the filter of an instance query ([`Bug::ClustersIgnored`],
+/// [`Bug::DisabledShown`]).
 #[inline]
 pub(in crate::service) fn inject_filter_bug(filter: &mut Filter) {
     if is_enabled(Bug::ClustersIgnored) {
@@ -151,7 +154,7 @@ pub(in crate::service) fn inject_filter_bug(filter: &mut Filter) {
     }
 }
 
-/// Changes the number of services that a page of the list skips ([`Bug::PagesIgnored`]).
+/// Fault injection: alters the page offset of a service list ([`Bug::PagesIgnored`]).
 #[inline]
 pub(in crate::service) fn inject_paging_bug(skip: &mut usize) {
     if is_enabled(Bug::PagesIgnored) {

@@ -15,8 +15,8 @@ use engine::clock;
 /// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
 const EMERGENCY_BYTES_MAX: usize = 1_024;
 
-/// The client that makes a request. Every change takes one as an argument, so work that continues in another task keeps
-/// its author. The default is the server itself, acting without a request.
+/// The client that makes a request. Every write operation takes a `Caller` as an argument, so work that
+/// continues in another task keeps its author. The default is the server itself, acting without a request.
 #[derive(Clone, Debug, Default)]
 pub struct Caller {
     /// The authenticated identity.
@@ -33,7 +33,8 @@ pub struct Caller {
     pub routing: ReleaseOptions,
     /// Time that the request spent queued. It counts against the timeout of its writes.
     pub waited: Duration,
-    /// Set for a request that may write, unless its area never requires a login.
+    /// The access data that authorized a write request; `None` for reads and for API areas that never require
+    /// a login.
     pub authorization: Option<Authorization>,
 }
 
@@ -61,7 +62,7 @@ impl Caller {
         self.who.name()
     }
 
-    /// The caller as the log records it.
+    /// Returns the author information that is stored in the Raft log for this caller.
     pub(in crate::service) fn author(&self) -> Author {
         let emergency = self.routing.emergency.trim();
         let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_BYTES_MAX));

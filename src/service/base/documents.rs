@@ -15,7 +15,7 @@ use engine::error::{Error, Result};
 /// Maximum number of attempts for one change. An attempt fails only if another writer has succeeded.
 pub(in crate::service) const ATTEMPTS_MAX: usize = 100;
 
-/// The documents of the cluster.
+/// Reads and writes small replicated settings documents, such as webhooks and quotas.
 #[derive(Clone, Debug)]
 pub(in crate::service) struct Documents {
     log: ReplicatedLog,

@@ -12,7 +12,7 @@ pub struct FailureLog {
 }
 
 impl FailureLog {
-    /// A log for a step that has not failed yet.
+    /// Creates a failure log for the named background step.
     pub const fn new(step: &'static str) -> FailureLog {
         FailureLog {
             step,

@@ -56,7 +56,7 @@ pub struct ReadPoint {
 }
 
 impl ReadIndexBatcher {
-    /// The current point in time. It must be taken before anything else is done for a request.
+    /// Returns the current read point. Call this before doing any other work for a request.
     pub(crate) fn now(&self) -> ReadPoint {
         ReadPoint {
             round: self.begun.load(SeqCst) + 1,

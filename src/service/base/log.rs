@@ -132,7 +132,7 @@ impl ReplicatedLog {
         if Feature::AuditReasons.is_enabled_at_level(level) {
             return Some(caller.author());
         }
-        // Older nodes do not support these fields.
+        // Clear the author type and the emergency reason, which older nodes do not support.
         Some(Author {
             standing: AuthorType::Program,
             emergency: String::new(),

@@ -130,8 +130,8 @@ impl ThisNode {
         format!("rnacos-{}", self.cluster_name())
     }
 
-    /// The directory for a temporary file of this size. `None` if the disk has too little space for the file and the
-    /// data that may be stored from it.
+    /// Returns the directory for a temporary file of the given size; `None` if there is not enough free space
+    /// for both the file and the data imported from it.
     pub fn temp_dir_with_free_space(&self, bytes: u64) -> Option<&Path> {
         let needed = 2 * bytes + FREE_BYTES_MIN;
         let free = self.writer.free_bytes.load(Ordering::Relaxed);

@@ -3,7 +3,7 @@
 use domain::state::{Outcome, ReadError};
 use engine::error::Error;
 
-/// The error for an outcome that the command cannot have.
+/// Builds the error for a state machine outcome that is impossible for the proposed command.
 pub(in crate::service) fn unexpected_outcome_error(outcome: Outcome) -> Error {
     match outcome {
         Outcome::Unknown => Error::from(engine::consensus::ProposeError::Unknown),

@@ -32,7 +32,7 @@ use engine::error::{Error, Result};
 
 /// Time that a node with data waits for a leader. An election takes a second.
 const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// If there is a leader, the node waits as long as it makes progress, and this long after the last progress. Progress
+/// Time without progress after which a starting node stops waiting to catch up with the leader. Progress
 /// stops if its disk is full or if it cannot reach the leader.
 const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
@@ -135,7 +135,7 @@ impl Readiness {
         self.staleness.load(Ordering::Acquire) == staleness as u8
     }
 
-    /// Stores the newest result of the detector.
+    /// Stores the latest result of the staleness detector.
     pub(crate) fn set_staleness(&self, staleness: Staleness) {
         self.staleness.store(staleness as u8, Ordering::Release);
         if self.is_lagging() {
@@ -160,7 +160,7 @@ impl Readiness {
     /// Waits briefly until replicated data may be served.
     ///
     /// # Errors
-    /// As [`Readiness::check_log_readable`].
+    /// Same as [`Readiness::check_log_readable`].
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -177,7 +177,7 @@ impl Readiness {
             }
         };
         if self.check_log_readable().is_err() {
-            // The result is checked below.
+            // Ignore a timeout: readiness is checked again below.
             let _late = timeout(CATCH_UP_WAIT, risen).await;
         }
         self.check_log_readable()
@@ -202,7 +202,7 @@ impl Readiness {
         let started = clock::now();
         let (mut applied, mut moved) = (consensus.applied(), started);
         loop {
-            // A node without data may be about to join a cluster that knows more.
+            // A node without data may be about to join a cluster that already has data.
             if consensus.applied().0 > 0 {
                 self.set_naming_only();
             }

@@ -24,7 +24,7 @@ const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Period after a clock jump during which nothing expires.
 const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
 
-/// A wall clock at an instant of the local monotonic clock.
+/// A wall-clock time, paired with the local monotonic time at which it was read.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::service) struct ClockReading {
     pub(in crate::service) wall_ms: i64,
@@ -70,7 +70,7 @@ impl ClockStatus {
     }
 }
 
-/// The checked wall clock of a node.
+/// A node's wall clock, verified against the clocks of its peers.
 #[derive(Debug)]
 pub struct WallClock {
     consensus: Handle,
@@ -102,7 +102,7 @@ impl WallClock {
         self.check().trusted_ms
     }
 
-    /// As [`WallClock::trusted_ms`], and only if this process has seen no jump within the last hour.
+    /// Like [`WallClock::trusted_now_ms`], but only if this process has seen no jump within the last hour.
     pub fn settled_now_ms(&self) -> Option<i64> {
         let check = self.check();
         check
@@ -110,8 +110,8 @@ impl WallClock {
             .filter(|_| check.since_jump.is_none_or(|time| time >= SETTLING_PERIOD))
     }
 
-    /// Like [`WallClock::trusted_ms`], but only if the clock has run for `time` without a jump. Startup counts as a
-    /// jump, because a wrong clock is often corrected while the machine boots.
+    /// Like [`WallClock::trusted_now_ms`], but only if the clock has run for `time` without a jump. Startup
+    /// counts as a jump, because a wrong clock is often corrected while the machine boots.
     pub fn stable_now_ms(&self, time: Duration) -> Option<i64> {
         let check = self.check();
         check

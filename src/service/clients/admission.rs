@@ -221,7 +221,7 @@ impl Admission {
         turn.ok_or_else(|| self.rejection_error(reason))
     }
 
-    /// Waits for the permit and for the given delay. Without a delay, the request is rejected.
+    /// Waits for the permit and for the given delay. If `wait` is `None`, the request is rejected.
     async fn wait_for_permit<'a>(
         &'a self,
         slot: &'a ConnectionSlot,
@@ -233,7 +233,7 @@ impl Admission {
             && self.waiting_bytes.load(Relaxed) + arrival.bytes < QUEUED_BYTES_MAX;
         let queued = has_room.then(|| QueuedRequestGuard::new(self, slot, arrival))?;
         let Some(wait) = wait else {
-            // A client that is rejected immediately would retry immediately.
+            // Delay the rejection; otherwise the client would retry in a tight loop.
             sleep_until(arrived + WAIT_MAX).await;
             return None;
         };
@@ -315,7 +315,7 @@ impl Admission {
         self.count_rejection(reason.or(by_limit).unwrap_or(ThrottleReason::Pressure));
         Error::Overloaded(match reason {
             Some(ThrottleReason::Limit(number)) => {
-                format!("this client exceeds limit {number}: nothing was done, try again later")
+                format!("this client exceeds rate limit rule {number}: nothing was done, try again later")
             }
             _ => {
                 "this client is sending more requests than this node can handle: nothing was done, try again later".to_owned()

@@ -110,7 +110,8 @@ impl ExpensiveReadLimiter {
             state.replace_usage(address, ReadUsage::default(), amount);
             granted.push((grant, ExpensiveReadPermit { of, address, amount }));
         }
-        // IMPORTANT: an unclaimed permit is dropped, which takes the lock.
+        // IMPORTANT: unlock first. A permit whose waiter is gone is dropped, and dropping it takes the same
+        // lock.
         drop(state);
         for (grant, room) in granted {
             drop(grant.send(room));

@@ -23,9 +23,9 @@ pub struct Limits {
     state: Arc<Reader>,
     documents: Documents,
     admission: Arc<Admission>,
-    /// The documents from which the enforced limits were read, and the Unix time range, in milliseconds, within which
-    /// no limit expires. A clock that is set back also leaves this range, so a limit that expired because of a wrong
-    /// clock applies again.
+    /// The documents from which the enforced limits were read, and the Unix time range, in milliseconds,
+    /// within which no limit expires. Limits are reloaded when the clock leaves this range in either
+    /// direction, so a limit that expired because of a wrong clock applies again.
     enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
@@ -54,7 +54,7 @@ impl Limits {
     /// Adds a limit under the lowest free number, and returns that number.
     ///
     /// # Errors
-    /// The limit is invalid, or there are too many; otherwise as for any write.
+    /// The limit is invalid, there are too many limits, or the Raft write fails.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
         self.log.require_feature(Feature::ClientLimits, "limits need")?;
@@ -64,7 +64,7 @@ impl Limits {
             let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_expired(clock::wall_ms()));
             let Some((number, seen)) = places.find(|(_, seen)| seen.value().is_ok_and(is_over)) else {
                 return Err(Error::Invalid(format!(
-                    "the maximum of {LIMITS_MAX} limits is reached: remove one first"
+                    "the maximum of {LIMITS_MAX} client limits is reached: remove one first"
                 )));
             };
             if self.documents.replace(caller, &seen, Some(&limit)).await? {
@@ -83,7 +83,7 @@ impl Limits {
     /// Removes a limit.
     ///
     /// # Errors
-    /// There is no limit with this number; otherwise as for any write.
+    /// There is no limit with this number, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removal = |seen: &document::DocumentSnapshot| match seen.exists() {
             true => Ok(None),

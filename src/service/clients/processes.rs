@@ -17,7 +17,7 @@ const SAME_PROCESS_WINDOW_MS: i64 = 10_000;
 /// Label in which SDKs state the purpose of a connection: `config`, `naming` or `lock`.
 const MODULE_LABEL: &str = "module";
 
-/// One process, or several that are indistinguishable.
+/// A client process, or a group of client processes that cannot be told apart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientProcess {
@@ -179,7 +179,7 @@ fn group_by_application(
     found
 }
 
-/// The application of these connections if they all have the same.
+/// The application name that all of these connections share, if any.
 fn common_application(named: &[NamedConnection]) -> Option<&str> {
     let (first, last) = (named.first()?, named.last()?);
     (first.run == last.run).then_some(&first.application)

@@ -68,7 +68,7 @@ impl RecentDisconnects {
         });
     }
 
-    /// The response to [`PeerQuery::Departed`].
+    /// Returns the connections that closed around the given time. Handles [`PeerQuery::Departed`].
     pub(in crate::service) fn find_near_time(
         &self,
         at_ms: i64,

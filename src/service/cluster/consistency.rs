@@ -193,8 +193,8 @@ impl Cluster {
         self.agreement.result.load().divergences.clone()
     }
 
-    /// Warnings for operators: damage on this node and, if it is the leader, members whose clocks or settings differ
-    /// from its own.
+    /// Warnings for operators: corrupt files on this node and, if it is the leader, members whose clocks or
+    /// settings differ from its own.
     pub fn member_warnings(&self) -> Vec<String> {
         let warnings = self.agreement.result.load().warnings.clone();
         warnings.into_iter().chain(self.damage_warning()).collect()
@@ -384,7 +384,7 @@ fn log_changes(before: &[Divergence], now: &[Divergence]) {
         tracing::error!("{found}");
     }
     if !before.is_empty() && now.is_empty() {
-        tracing::info!("the data of all members is consistent again, as far as it can be compared");
+        tracing::info!("all members that could be compared have consistent data again");
     }
 }
 

@@ -56,7 +56,7 @@ impl Cluster {
     /// simultaneously, so they are ignored.
     ///
     /// # Errors
-    /// As [`Cluster::health`].
+    /// Same as [`Cluster::health`].
     pub fn readiness(&self) -> Result<(), String> {
         self.check_data()?;
         // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.

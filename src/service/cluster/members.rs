@@ -39,7 +39,8 @@ pub struct MemberState {
     pub version: String,
     /// Raft role of the member.
     pub role: MemberRole,
-    /// Whether its state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions before 0.5 do not report it.
+    /// Whether the member's state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions
+    /// before 0.5 do not report it.
     pub replica_state: Option<String>,
     /// Term of the member.
     pub term: u64,
@@ -47,11 +48,11 @@ pub struct MemberState {
     pub committed: u64,
     /// Last applied index.
     pub applied: u64,
-    /// Highest feature level that its version supports.
+    /// Highest feature level that the member's version supports.
     pub feature_level: u32,
     /// Free space on the data volume, in bytes.
     pub free_bytes: u64,
-    /// State of the free space.
+    /// Whether the member has enough free disk space to accept writes.
     pub space: MemberDiskStatus,
     /// Size of the tables, in bytes.
     pub stored_bytes: u64,
@@ -117,7 +118,7 @@ pub enum MemberDiskStatus {
 pub struct DataDirState {
     /// True if the member counts toward the quorum, and is not far behind the leader.
     pub counts: bool,
-    /// A message for each damaged file.
+    /// A message for each corrupt file.
     pub damage: Vec<String>,
     /// See [`storage::WriterMetrics::excess_bytes`].
     pub excess_bytes: u64,
@@ -206,7 +207,7 @@ impl Cluster {
         }
     }
 
-    /// For operators: the damaged files of this node, and what happens next.
+    /// A warning that lists the corrupt files of this node and explains how they can be repaired.
     pub(super) fn damage_warning(&self) -> Option<String> {
         let damage = Some(
             self.state
@@ -221,10 +222,10 @@ impl Cluster {
                 "export the configs, then stop the node and run `rnacos recover accept-loss`, which reports what is \
                  lost, or restore a backup"
             }
-            2 => "add a third node, or replace this one",
+            2 => "add a third node, or replace this node",
             _ => {
-                "it repairs itself once the other members form a healthy majority and its volume has free space for \
-                 three times the size of its tables"
+                "the node repairs itself once the other members form a healthy majority and its volume has \
+                 free space for three times the size of its tables"
             }
         };
         Some(format!(
@@ -251,7 +252,7 @@ impl Cluster {
     /// Transfers leadership to a member.
     ///
     /// # Errors
-    /// As [`Cluster::remove_member`].
+    /// Same as [`Cluster::remove_member`].
     pub async fn transfer_leadership(&self, id: u64) -> Result<()> {
         let to = Some(NodeId(id));
         if self.log.consensus().status().leads() {

@@ -14,7 +14,7 @@ use engine::error::{Error, Result};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Load {
-    /// `host:port` of its HTTP port, as clients reach it.
+    /// `host:port` of the node's HTTP port, as clients reach it.
     pub address: String,
     /// Number of clients connected over gRPC.
     pub clients: usize,

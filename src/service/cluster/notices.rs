@@ -52,7 +52,7 @@ pub struct Notices {
     pub(in crate::service) transport: Transport,
     /// The cluster token of this node.
     token: ClusterToken,
-    /// TLS of the ports that have a certificate.
+    /// TLS configuration of each port that has a certificate.
     tls: Vec<Arc<Tls>>,
     /// Messages about settings carried over from Nacos or an earlier version.
     carried: Vec<String>,
@@ -61,8 +61,8 @@ pub struct Notices {
 }
 
 impl Notices {
-    /// `tls` lists the ports that have a certificate. `carried` contains messages about settings carried over from
-    /// Nacos or an earlier version.
+    /// Creates the notice collector. `tls` lists the ports that have a certificate. `carried` contains
+    /// messages about settings carried over from Nacos or an earlier version.
     pub fn new(
         access: Arc<Access>,
         transport: Transport,
@@ -281,13 +281,15 @@ fn certificate_notice(one: &ActiveCertificate, has_authority: bool, now_ms: i64)
     let (ends, has_ended) = describe_expiry(one.certificate.validity?, now_ms)?;
     let (file, subject) = (one.file.display(), &one.certificate.subject);
     let next_step = match (one.is_authority, has_ended) {
-        (false, false) => "renew it; the new files are loaded without a restart",
-        (false, true) => "TLS clients reject this node. Renew it; the new files are loaded without a restart",
+        (false, false) => "renew the certificate; the new files are loaded without a restart",
+        (false, true) => {
+            "TLS clients reject this node. Renew the certificate; the new files are loaded without a restart"
+        }
         (true, false) => {
             "add the new CA certificate to the file, and issue client certificates from the new CA"
         }
         (true, true) => {
-            "clients with certificates from this CA are rejected. Replace it with the new CA certificate"
+            "clients with certificates from this CA are rejected. Replace the expired CA certificate"
         }
     };
     Some(Notice {

@@ -9,7 +9,7 @@ use engine::clock;
 use engine::cluster::ReplicaState;
 use engine::metrics::{Page, names};
 
-/// The detector, and the state that was logged last.
+/// Tracks the replica state: holds the staleness detector and the last logged state.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaMonitor {
     detector: Detector,
@@ -69,15 +69,15 @@ impl Cluster {
         let status = self.log.consensus().status();
         let raft = &status.raft;
         if raft.conflict.is_some() {
-            "its Raft log conflicts with the leader's log"
+            "the local Raft log conflicts with the leader's log"
         } else if status.space != DiskSpaceLevel::Ample {
-            "its data volume is low on space"
+            "the data volume is low on space"
         } else if raft.leader.is_none() {
-            "it cannot reach the leader"
+            "the node cannot reach the leader"
         } else if raft.durable < raft.last || raft.applied < raft.committed {
-            "its disk writes are stalled"
+            "local disk writes are stalled"
         } else {
-            "it receives no log entries from the leader, or is receiving a snapshot"
+            "the node receives no log entries from the leader, or is receiving a snapshot"
         }
     }
 

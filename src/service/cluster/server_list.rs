@@ -21,14 +21,13 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Query interval while nothing changes. A node may have restarted with a new address too quickly for the restart to be
 /// noticed.
 const QUERY_INTERVAL: Duration = Duration::from_secs(30);
-/// A member that has just connected may still be starting. The query is retried for this long until the member
-/// responds.
+/// How long the address query is retried for a newly connected member, which may still be starting.
 const RETRY_PERIOD: Duration = Duration::from_secs(5);
 
 /// The client-facing addresses known to this node.
 #[derive(Debug)]
 pub struct ServerList {
-    /// `host:port` of this node; `None` if it has none, and then serves no list.
+    /// `host:port` of this node; `None` if it is not configured, in which case no server list is served.
     own: Option<String>,
     /// Addresses of the other members, at most one per member.
     others: Mutex<Vec<ClientAddress>>,
@@ -52,7 +51,7 @@ impl ClientAddress {
 }
 
 impl ServerList {
-    /// `own` is the address of this node from the settings.
+    /// Creates the server list. `own` is the configured client-facing address of this node.
     pub fn new(own: Option<String>) -> ServerList {
         ServerList {
             own,
@@ -112,7 +111,7 @@ impl Cluster {
         Ok(Some(addresses))
     }
 
-    /// The address of this node, and those that it knows of others.
+    /// The client-facing addresses of this node and of the peers whose address is known.
     pub(in crate::service) fn client_addresses(&self) -> Vec<ClientAddress> {
         let status = self.log.consensus().status();
         let mut known = self.server_list.lock_peer_addresses().clone();

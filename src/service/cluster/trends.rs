@@ -14,13 +14,13 @@ use crate::service::peer_queries::PeerQuery;
 use engine::clock;
 use engine::metrics::process;
 
-/// Interval between two points of the last hour.
+/// Sampling interval of the one-hour series.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
-/// Number of points for an hour.
+/// Number of data points in the one-hour series.
 const POINTS_PER_HOUR: usize = 360;
 /// Number of 10-second points that are averaged into one point of the daily series.
 const DOWNSAMPLE_FACTOR: usize = 30;
-/// Number of points for a day.
+/// Number of data points in the one-day series.
 const POINTS_PER_DAY: usize = 288;
 
 /// Load of a node during an interval. Rates are per second.
@@ -63,7 +63,7 @@ struct CounterTotals {
     cpu_s: f64,
 }
 
-/// Stored points of this node.
+/// The load history of this node.
 #[derive(Debug, Default)]
 pub struct Trends(Mutex<TrendSeries>);
 
@@ -122,7 +122,7 @@ fn mean(points: &[Point]) -> Point {
     }
 }
 
-/// Points of a node.
+/// The load history of one node.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct NodeTrend {

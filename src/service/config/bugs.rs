@@ -1,4 +1,4 @@
-//! Deliberate bugs for requests about configs, like those in `service/base/bugs.rs`.
+//! Fault injection for tests: deliberate bugs in config requests. See `service/base/bugs.rs`.
 
 use std::borrow::Cow;
 
@@ -12,7 +12,7 @@ use engine::push::ConfigWatcher;
 /// Length to which [`Bug::ContentChanged`] truncates content, in bytes.
 const TRUNCATED_CONTENT_BYTES: usize = 150_000;
 
-/// Changes a publish request that has been validated ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
+/// Fault injection: alters a validated publish request ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
 /// [`Bug::ContentChanged`]).
 #[inline]
 pub(super) fn inject_publish_bug(new: &mut NewConfig<'_>) {
@@ -29,7 +29,7 @@ pub(super) fn inject_publish_bug(new: &mut NewConfig<'_>) {
     }
 }
 
-/// Changes the name of the config to be removed to one that does not exist ([`Bug::RemoveIgnored`]).
+/// Fault injection: redirects a removal to a config that does not exist ([`Bug::RemoveIgnored`]).
 #[inline]
 pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
     if is_enabled(Bug::RemoveIgnored) {
@@ -37,7 +37,8 @@ pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
     }
 }
 
-/// Changes a listen request over gRPC as if the client had the current versions ([`Bug::ListenBlind`]).
+/// Fault injection: alters a gRPC listen request as if the client had the current versions
+/// ([`Bug::ListenBlind`]).
 #[inline]
 pub(super) fn inject_listen_bug(
     truth: &impl ConfigStateSource,

@@ -97,8 +97,8 @@ pub struct EnvironmentComparison {
 }
 
 impl Configs {
-    /// Compares all configs of some namespaces that match and that the client may see. This visits each of them, so it
-    /// must be called where blocking is allowed.
+    /// Compares all configs of some namespaces that match and that the client may see. This visits each of
+    /// them, so call it from a blocking thread.
     pub fn compare_environments(
         &self,
         namespaces: &[(NamespaceId, VisibilityFilter)],

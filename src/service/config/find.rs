@@ -93,11 +93,11 @@ impl Search {
 }
 
 impl Configs {
-    /// A page of the configs that match and that the client may see. This visits every config of the namespaces, so it
-    /// must be called where blocking is allowed.
+    /// A page of the configs that match and that the client may see. This visits every config of the
+    /// namespaces, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn find_configs(
         &self,
         namespaces: &[NamespaceId],

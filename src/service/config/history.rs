@@ -18,10 +18,10 @@ pub struct Histories {
 }
 
 impl Histories {
-    /// A page of a config's history, newest first. Reads the tables.
+    /// A page of a config's history, newest first. Reads from storage.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn page(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>> {
         self.state.history(key, page).map_err(table_read_error)
     }
@@ -29,7 +29,7 @@ impl Histories {
     /// The history row before the one with this ID; `None` if either does not exist.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn previous_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>> {
         let page = |number| PageRequest {
             number,
@@ -51,18 +51,18 @@ impl Histories {
         Ok(None)
     }
 
-    /// A history row of a config by ID. Reads the tables.
+    /// A history row of a config by ID. Reads from storage.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>> {
         self.state.history_row(key, id).map_err(table_read_error)
     }
 
-    /// The newest history row of a config. Reads the tables.
+    /// The newest history row of a config. Reads from storage.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn newest_row(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<ConfigHistoryRow>> {
         self.state
             .newest_history_row(key, config)

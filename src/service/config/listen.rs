@@ -71,18 +71,19 @@ pub struct ListenedConfig {
     pub key: ConfigKey,
     /// The version that the client has.
     pub seen: ClientConfigVersion,
-    /// The client's spelling of the namespace.
+    /// The namespace ID as the client sent it.
     pub spelling: ClientNamespaceSpelling,
 }
 
-/// A client's spelling of a namespace. The client uses it as a cache key, so responses must echo it.
+/// The namespace ID exactly as a client sent it; the default namespace has several aliases. The client uses
+/// the ID as a cache key, so responses must echo it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientNamespaceSpelling {
     /// The client sent no namespace, which means the default one.
     Absent,
-    /// The client spells the namespace as the server does.
+    /// The client sent the canonical namespace ID.
     Same,
-    /// One of the other names of the default namespace.
+    /// The client sent an alias of the default namespace.
     Other(Box<str>),
 }
 
@@ -111,7 +112,7 @@ impl ListenedConfig {
 }
 
 impl ClientNamespaceSpelling {
-    /// The namespace of this key in this spelling; empty if the client sent none.
+    /// The namespace ID of `key` as the client sent it; empty if the client sent none.
     pub fn as_sent<'a>(&'a self, key: &'a ConfigKey) -> &'a str {
         match self {
             ClientNamespaceSpelling::Absent => "",
@@ -148,7 +149,8 @@ impl Configs {
     }
 }
 
-/// The state that clients are compared with. There are two implementations: the server, and a scripted one for tests.
+/// The config state against which client MD5s are compared. There are two implementations: the server, and a
+/// scripted one for tests.
 pub(in crate::service) trait ConfigStateSource: Sync {
     /// MD5 of the version that this client currently sees on this node.
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
@@ -269,6 +271,8 @@ struct ChangedEntries {
     withheld: Vec<Slot>,
 }
 
+/// Finds the listened configs whose MD5 differs from that of the client.
+///
 /// # Errors
 /// `AccessDenied`: a config has changed, and the client may read none of those that it listens to.
 fn changed_entries(

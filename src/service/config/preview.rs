@@ -81,7 +81,7 @@ impl Configs {
     /// Deleted configs that can be restored, latest first. For each, returns the history row of its deletion.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn deleted_configs(
         &self,
         namespaces: &[NamespaceId],

@@ -98,7 +98,7 @@ pub struct NewConfig<'a> {
 }
 
 impl<'a> NewConfig<'a> {
-    /// A config with exactly these attributes.
+    /// Builds a publish request that sets exactly the given attributes.
     pub fn with_attributes(
         name: RawConfigName<'a>,
         content: Cow<'a, str>,

@@ -123,7 +123,7 @@ impl Configs {
     /// Writes the configs that match a query and that the client may see to a file.
     ///
     /// # Errors
-    /// The writer fails, or the tables cannot be read.
+    /// The writer fails, or reading from storage fails.
     pub fn export(
         &self,
         query: &Query,
@@ -158,7 +158,7 @@ impl Configs {
     /// Writes the configs with these IDs to a file. Unknown IDs are ignored.
     ///
     /// # Errors
-    /// As [`Configs::export`].
+    /// Same as [`Configs::export`].
     pub fn export_ids(&self, ids: &[ConfigId], form: ManifestFormat, into: impl Write) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
         for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
@@ -185,7 +185,7 @@ impl Configs {
         for begin in (0..end).step_by(WRITE_CONCURRENCY) {
             let places = begin..end.min(begin + WRITE_CONCURRENCY);
             let Some(mut opened) = archive.take() else { break };
-            // Contents are unpacked on a thread that may block.
+            // Contents are unpacked on a blocking thread.
             let read = tokio::task::spawn_blocking(move || {
                 let read: Vec<_> = places.map(|place| opened.config(place, bytes_max)).collect();
                 (opened, read)
@@ -202,7 +202,7 @@ impl Configs {
     /// Copies configs to a namespace, optionally with a different group and Data ID.
     ///
     /// # Errors
-    /// As [`Configs::import`].
+    /// Same as [`Configs::import`].
     pub async fn clone_configs(
         &self,
         wanted: &[(ConfigId, Option<String>, Option<String>)],
@@ -275,7 +275,7 @@ impl Configs {
         Ok(result)
     }
 
-    /// Number of configs to write: all, unless the policy is to stop at the first existing one.
+    /// Number of configs to write: all, unless the policy is to stop at the first existing config.
     fn count_to_write(
         &self,
         names: &[&ConfigDescriptor],

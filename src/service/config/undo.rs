@@ -61,7 +61,7 @@ pub(in crate::service) enum UndoEffect {
 struct VersionChanges {
     /// The first change. It contains the content before the release, unless it created the version.
     first: Option<ConfigHistoryRow>,
-    /// The later change, made by another release, that follows the history row to be read next.
+    /// The next newer change by another release, relative to the history row being read.
     next: Option<ConfigHistoryRow>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
@@ -146,7 +146,8 @@ impl Configs {
         })
     }
 
-    /// Whether the caller has permission for each foreign service that the restored version of an MCP server refers to.
+    /// Whether the caller has permission for each external service that the restored version of an MCP server
+    /// refers to.
     fn has_reference_permissions(&self, caller: &Caller, change: &ConfigHistoryRow, name: &str) -> bool {
         let is_restored =
             change.key.group() == mcp::MCP_SERVER_GROUP && change.operation != Operation::Insert;
@@ -282,8 +283,8 @@ impl Configs {
         }
     }
 
-    /// The steps expect the contents that were read after the history. Checks that these are the contents that the
-    /// history recorded.
+    /// Checks that the config has not changed since its history was read. The undo steps use contents that
+    /// were read later as their preconditions.
     fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
         let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
         if newest.items.first().is_some_and(|row| row.id == seen) {

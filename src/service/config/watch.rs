@@ -125,14 +125,15 @@ struct ConfigWatchState {
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
     asked: Option<ReadPoint>,
-    /// The namespace spelling of the last config that the client sent.
+    /// The namespace ID as the client sent it in its most recently listened config.
     spelling: Arc<ClientNamespaceSpelling>,
 }
 
 #[derive(Debug)]
 struct WatchedConfig {
     key: ConfigKey,
-    /// Shared with the client's other configs, which are usually in the same namespace.
+    /// The namespace ID as the client sent it. Shared with the client's other configs, which are usually in
+    /// the same namespace.
     spelling: Arc<ClientNamespaceSpelling>,
     /// True if the client was notified since its last listen request, in which case its current version is unknown.
     was_notified: bool,
@@ -158,13 +159,13 @@ pub trait ConfigPusher: Sized {
 pub struct ConfigNotification<'a> {
     /// The config that has changed.
     pub key: &'a ConfigKey,
-    /// The client's spelling of the namespace; empty if it sent none.
+    /// The namespace ID as the client sent it; empty if it sent none.
     pub namespace: &'a str,
 }
 
 /// The client has not acknowledged a notification after all retries and must be disconnected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a notification was never acknowledged")]
+#[error("the client did not acknowledge a notification")]
 pub struct ClientUnresponsive;
 
 impl Configs {
@@ -341,7 +342,8 @@ impl ConfigWatch {
 }
 
 impl ConfigWatchState {
-    /// Adds or updates a watch with the version that the client has. `asked` is a moment before the client's request.
+    /// Adds or updates a watch with the version that the client has. `asked` is a read point taken before the
+    /// client's request.
     ///
     /// # Errors
     /// There are too many watches.

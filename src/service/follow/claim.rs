@@ -1,5 +1,6 @@
-//! Ensures that only one cluster syncs with a registry, and that the registry is still the same one. Two clusters would
-//! re-sync each other's synced data, so a marker config in the remote registry names the cluster that syncs.
+//! Ensures that only one cluster syncs with a registry, and that the registry has not been replaced. Two
+//! clusters would re-sync each other's synced data, so a marker config in the remote registry names the
+//! cluster that syncs.
 
 use super::error::{Result, SyncError};
 use super::keys::MARKER_CONFIG;
@@ -76,7 +77,7 @@ impl SyncWorker {
         let confirmed = self.task.confirmed;
         let is_accepted = |restored: RestoredSite| restored.site == id && restored.confirmed < confirmed;
         if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
-            // Nothing is copied until the source is recorded for the next leader.
+            // Copy nothing until the remote cluster ID is stored, so that the next leader can verify it.
             let _reporting = self.reporting.lock().await;
             let mut report = self.current_report();
             (report.kept.site, report.kept.restored) = (id, None);

@@ -92,7 +92,8 @@ impl SyncWorker {
             let theirs = Md5::from_hex(&there.md5).unwrap_or(ours);
             return Ok(CopyOutcome::Equal(BaseMd5s { theirs, ours }, None));
         }
-        // If a change wins over a deletion, the deleted content represents the conflict.
+        // If a change wins over a deletion, record the MD5 of the deleted content as the losing side of the
+        // conflict.
         let base = self.lock_sync_state().configs.get(key).copied();
         let deleted = base
             .filter(|_| is_conflict(step, pair.0, pair.1, base))
@@ -235,7 +236,7 @@ impl SyncWorker {
         ))
     }
 
-    /// Merges the application lists of an interface.
+    /// Merges the local and remote application lists of a Dubbo interface mapping.
     async fn merge_application_lists(
         &self,
         client: &mut Client,

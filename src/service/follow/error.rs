@@ -9,7 +9,7 @@ use engine::error::Error;
 /// An error of the sync.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SyncError {
-    /// The remote registry does not respond. Another of its nodes may respond, or this one later.
+    /// The remote registry does not respond. A retry may succeed later or on another remote node.
     #[error("{0}")]
     Silent(String),
     /// A transient error; a retry may succeed.

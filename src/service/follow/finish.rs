@@ -31,7 +31,8 @@ use engine::error::Error;
 const QUERY_CONCURRENCY: usize = 16;
 /// Time after which a write is visible in the lists of Nacos.
 const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
-/// The reason why a paused sync cannot be finished. The word before the colon is a released JSON value.
+/// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
+/// must not change.
 const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
 
 /// An application that still uses the remote registry.
@@ -56,7 +57,7 @@ impl RegistrySync {
         let Some((task, _)) = self.task_and_report()? else {
             return Err(Error::NotFound(SyncEditRejection::Nothing.to_string()));
         };
-        // Another site keeps running whether or not it is synced.
+        // A remote site keeps serving its own clients after the sync ends, so they are not listed.
         if task.is_read_only {
             return Ok(Vec::new());
         }
@@ -66,7 +67,7 @@ impl RegistrySync {
     /// Lists the blockers for finishing the sync: the remaining clients, and the problems that the sync has found.
     ///
     /// # Errors
-    /// As [`RegistrySync::remaining_clients`].
+    /// Same as [`RegistrySync::remaining_clients`].
     pub async fn finish_blockers(&self) -> engine::error::Result<Vec<RemainingClient>> {
         let mut found = self.remaining_clients().await?;
         let Some((task, report)) = self.task_and_report()? else {
@@ -141,7 +142,8 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
         add_registered_clients(client, &id, &instances, &mut users).await?;
     }
     let services = Vec::from_iter(services);
-    // r-nacos does not report which subscribers are sync connections, but each of those also subscribes to this name.
+    // r-nacos does not report which subscribers are sync connections, so identify them by their subscription
+    // to the marker service.
     let followers = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
     let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
     let found = services

@@ -15,8 +15,8 @@ use domain::model::{ConfigKey, Md5};
 pub(super) type LocalGrayVersion = (ConfigKey, Box<str>, Md5);
 
 impl SyncWorker {
-    /// Reports the local gray versions that are missing in the remote registry. One that was `equal` before was stopped
-    /// remotely, and is stopped locally too.
+    /// Reports the local gray versions that are missing in the remote registry. A gray version that
+    /// previously matched (`equal`) has been stopped remotely, so it is stopped locally too.
     pub(super) async fn compare_gray_versions(
         &self,
         client: &mut Client,

@@ -111,7 +111,7 @@ impl SyncedKind for RemoteServices {
                 .get(*name)
                 .is_some_and(|it| it.awaits_confirmation(now_ms))
         };
-        // The other services are covered by notifications.
+        // Poll only the services that await confirmation; notifications cover the rest.
         let expected = self.unfinished.iter().filter(expects_news);
         changed.extend(expected.take(Self::CHANGED_MAX / 2).cloned());
         Ok(PollResult {

@@ -5,7 +5,7 @@ use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 /// Namespace, group and Data ID of the remote config that names the syncing cluster.
 pub(super) const MARKER_CONFIG: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
 
-/// Namespace, group and Data ID, for the client.
+/// Splits a config key into namespace, group and Data ID for requests to the remote registry.
 pub(super) fn config_name_parts(key: &ConfigKey) -> (&str, &str, &str) {
     let namespace = match key.namespace() {
         "" => NamespaceId::PUBLIC,

@@ -57,7 +57,8 @@ pub async fn run(parts: Arc<SyncDependencies>) {
         let Some(follower) = SyncWorker::open(&parts, task, report, is_confirmed).await else {
             continue;
         };
-        // `resume --remove` confirms first. A paused sync must not consume that confirmation.
+        // `resume --remove` confirms the removals before it resumes, so a paused sync must not consume the
+        // confirmation.
         if follower.task.phase == SyncPhase::Running {
             confirmed = Some(follower.task.confirmed);
         }
@@ -118,8 +119,8 @@ impl SyncWorker {
         match self.task.phase {
             SyncPhase::Running => {
                 let _recording = self.parts.follow.changes.start_recording();
-                // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are cancelled with
-                // this one.
+                // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are
+                // cancelled with the parent task.
                 let mut tasks = JoinSet::new();
                 tasks.spawn(run_sync_loop::<RemoteConfigs>(
                     Arc::clone(&self),

@@ -14,8 +14,8 @@ use engine::error::Error;
 impl SyncWorker {
     /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
     pub(super) async fn sync_namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
-        // Several loops call this function. The lock prevents one from creating a namespace that another has just seen
-        // deleted.
+        // Several loops call this function. The lock prevents one loop from recreating a namespace that
+        // another loop has just seen deleted.
         let _alone = self.comparing_namespaces.lock().await;
         let listed = client.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
@@ -100,7 +100,7 @@ impl SyncWorker {
         id: &NamespaceId,
         listed: &client::Namespace,
     ) -> Result<()> {
-        // The list of Nacos 1 has no descriptions.
+        // The namespace list of Nacos 1 has no descriptions.
         let described = client.namespaces_with_descriptions().await?;
         let there = described.iter().find(|one| one.id == listed.id).unwrap_or(listed);
         let (namespaces, caller) = (&self.parts.namespaces, Caller::registry_sync());
@@ -108,7 +108,7 @@ impl SyncWorker {
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
         {
-            // An operator may have created it concurrently.
+            // An operator may have created the namespace concurrently.
             Ok(()) | Err(Error::NamespaceTaken { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -64,7 +64,7 @@ impl SyncWorker {
         Ok(removing)
     }
 
-    /// Keeps only the removals that may be executed now in the plans.
+    /// Drops from the plans all removals that may not be executed yet.
     fn filter_removals(
         &self,
         plans: &mut [(ServiceKey, SyncPlan)],
@@ -242,7 +242,8 @@ impl SyncWorker {
         match write.verb {
             WriteOperation::Register => client.register_instance(namespace, &one).await?,
             WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
-            // An rnacos server would also hide these keys in the registration.
+            // Skip this on rnacos, where removing the overrides would also hide the same keys in the
+            // registered metadata.
             WriteOperation::Unmark if product == Product::Own => {}
             WriteOperation::Unmark => {
                 let names = [&HEARTBEAT_METADATA_KEYS[..], &[SYNC_MARKER_METADATA_KEY]].concat();

@@ -77,8 +77,8 @@ impl RemoteClientPool {
         self.primary_client()
     }
 
-    /// Drops the node if it is unresponsive, because it may come back with another version. Logs in again after a
-    /// rejection.
+    /// Disconnects from an unresponsive remote node, because it may come back with another version. Logs in
+    /// again after a rejection.
     pub(super) fn handle_error(&mut self, error: &SyncError) {
         match error {
             SyncError::Silent(_) if !self.clients.is_empty() => {

@@ -11,7 +11,7 @@ use domain::follow::pause_after_comparison;
 /// of the time, or at most 10% if the lists are very long.
 const NOTIFIED_RELIST_DELAY_MIN: Duration = Duration::from_secs(5);
 const NOTIFIED_RELIST_DELAY_MAX: Duration = Duration::from_secs(60);
-/// Time after which removals need another listing.
+/// Delay before the next full listing while removals are pending.
 pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 
 /// The delays between full listings when there are no notifications.

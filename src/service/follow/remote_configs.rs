@@ -111,7 +111,8 @@ impl RemoteConfigs {
         }
     }
 
-    /// Adopts the counts of a newer full listing. Returns the names on which it disagrees.
+    /// Adopts the counts of a newer full listing. Returns the configs that differ between the listing and the
+    /// known state.
     pub(super) fn diff_with_listing(&mut self, newer: &RemoteConfigs) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         for (id, list) in &mut self.lists {
@@ -131,8 +132,8 @@ impl RemoteConfigs {
     }
 }
 
-/// Whether a config is synced. The marker config, which names the syncing cluster, is not, because it differs between
-/// the two sides.
+/// Whether a config is synced. The marker config, which names the syncing cluster, is excluded, because it
+/// differs between the two sides.
 pub(super) fn is_synced(key: &ConfigKey) -> bool {
     key.is_storable() && !(key.data_id() == MARKER_CONFIG.2 && key.group() == MARKER_CONFIG.1)
 }

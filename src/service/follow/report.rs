@@ -25,7 +25,7 @@ pub struct SyncReport {
     pub heard_ms: i64,
     /// Start of the last full comparison of configs, as Unix time in milliseconds; 0 if there was none.
     pub configs_ms: i64,
-    /// Start of the last full comparison of instances, in the same format.
+    /// Start of the last full comparison of instances, as Unix time in milliseconds; 0 if there was none.
     pub instances_ms: i64,
     /// Number of configs that are equal on both sides.
     pub configs: u64,
@@ -97,7 +97,7 @@ impl HandoverState {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct PendingRemovals {
-    /// Removals that are waiting for another listing.
+    /// Number of removals that are waiting to be confirmed by another full listing.
     pub waiting: u64,
     /// Removals that an operator must confirm.
     pub unconfirmed: u64,

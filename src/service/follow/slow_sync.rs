@@ -52,7 +52,7 @@ impl SyncWorker {
         self.sync_namespaces(client).await?;
         self.find_implicit_namespaces(client).await?;
         if let Err(error) = isolate_failure(self.compare_gray_versions(client, equal_variants).await)? {
-            let failure = format!("gray versions of configs: {error}");
+            let failure = format!("failed to compare gray versions: {error}");
             self.lock_sync_state()
                 .set_failures(FailureCategory::Variants, vec![failure]);
         }

@@ -25,7 +25,7 @@ impl SyncDependencies {
     /// Lists the initial writes that [`SyncDependencies::start_sync`] would make, without making them.
     ///
     /// # Errors
-    /// As [`SyncDependencies::start_sync`].
+    /// Same as [`SyncDependencies::start_sync`].
     pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
         self.follow.validate_task(&mut task, options, true).await?;
         Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
@@ -34,8 +34,8 @@ impl SyncDependencies {
     /// Starts syncing with a remote registry, or changes the options of the running sync.
     ///
     /// # Errors
-    /// The remote registry does not respond or is synced by another cluster, or this cluster already syncs with a
-    /// different registry; otherwise as for any write.
+    /// The remote registry does not respond or is synced by another cluster, this cluster already syncs with
+    /// a different registry, or the Raft write fails.
     pub async fn start_sync(
         self: Arc<Self>,
         mut task: SyncTask,
@@ -131,7 +131,8 @@ impl RegistrySync {
         Ok(claim::claiming_cluster(client).await?.unwrap_or_default())
     }
 
-    /// Returns `other`, the claim of another cluster on the remote registry, if this cluster may replace it.
+    /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and
+    /// returns that claim.
     fn check_claimable(&self, other: String, take_over: bool) -> Result<String> {
         if other.is_empty() || other == self.node.cluster_id() || take_over {
             return Ok(other);

@@ -13,7 +13,7 @@ impl RegistrySync {
     /// thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn sync_base(&self) -> Result<Vec<SyncBaseEntry>> {
         let task = self
             .task_and_report()?
@@ -67,7 +67,7 @@ impl RegistrySync {
     /// Stores and removes sync base entries. Skips synced namespaces, whose records are written only by the sync.
     ///
     /// # Errors
-    /// The feature level is below 5; otherwise as for any write.
+    /// The feature level is below 5, or the Raft write fails.
     pub async fn store_base(&self, mut entries: Vec<(SyncKey, Option<SyncBaseEntry>)>) -> Result<()> {
         self.log
             .require_feature(Feature::SyncBase, "the sync base needs")?;
@@ -87,18 +87,19 @@ impl RegistrySync {
     /// The complete sync base, for callers that must not block.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub async fn read_base(self: &Arc<Self>) -> Result<Vec<SyncBaseEntry>> {
         let follow = Arc::clone(self);
         let read = tokio::task::spawn_blocking(move || follow.sync_base()).await;
         read.map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Moves the entries of these IDs to `registry`. An import does not see what the source has deleted, so those
-    /// entries would otherwise remain only under the old ID, with nothing linking them to the registry.
+    /// Moves the sync base entries of the given registry IDs to `registry`. An import does not see what the
+    /// source has deleted, so those entries would otherwise remain only under the old ID, with nothing
+    /// linking them to the registry.
     ///
     /// # Errors
-    /// As [`RegistrySync::store_base`].
+    /// Same as [`RegistrySync::store_base`].
     pub async fn merge_bases(self: &Arc<Self>, aliases: &[RegistryId], registry: RegistryId) -> Result<()> {
         let mut base = self.read_base().await?;
         base.retain(|entry| entry.registry != registry && aliases.contains(&entry.registry));
@@ -111,7 +112,7 @@ impl RegistrySync {
         self.store_base(moved.collect()).await
     }
 
-    /// Stores sync records. Each keeps the conflict of the record that it replaces.
+    /// Stores sync records. A new record inherits any conflict noted in the record that it replaces.
     pub(super) async fn update_sync_records(
         &self,
         mut notes: Vec<(SyncKey, Option<SyncRecord>)>,

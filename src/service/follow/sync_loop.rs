@@ -99,8 +99,8 @@ pub(super) trait SyncedKind: Sized + Send {
     fn watch_all(&self, watch: &RemoteWatch<Self::Key>);
     /// Resolves notifications to the names that they refer to.
     fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
-    /// The names on which a newer listing disagrees. They are read again, because the listing may be older than an
-    /// individual read.
+    /// The names whose state differs in a newer listing. They are read again, because the listing may be
+    /// older than an individual read.
     fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
     /// Polls for changes that notifications do not cover.
     fn poll(
@@ -146,7 +146,7 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     let mut subject = S::list(tools).await?;
     let took = started.elapsed();
     subject.watch_all(&tools.watch);
-    // A confirmation does not cover later removals.
+    // An operator's confirmation applies only once, not to later removals.
     subject
         .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;

@@ -67,7 +67,7 @@ pub(super) struct SyncState {
     other_failures: BTreeMap<FailureCategory, Vec<String>>,
 }
 
-/// A value for each side.
+/// A pair of values: one for the remote registry and one for this cluster.
 #[derive(Debug, Default)]
 pub(super) struct BothSides<T> {
     theirs: T,
@@ -173,7 +173,7 @@ impl SyncState {
         self.service_failures.get(service).cloned()
     }
 
-    /// Replaces the failures of a topic. Each message names the affected resource.
+    /// Replaces the failures of a category. Each message names the affected resource.
     pub(super) fn set_failures(&mut self, topic: FailureCategory, failures: Vec<String>) {
         self.other_failures.insert(topic, failures);
     }

@@ -40,7 +40,7 @@ type WatchRequest<K> = (K, Option<Md5>);
 
 /// A config or service name that can be watched for notifications.
 pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
-    /// The SDK module that its connections report.
+    /// The SDK module (config or naming) that the watch connections report to the server.
     const MODULE: ConnectionModule;
 
     /// The name that a notification is about. Notifications about services do not contain the namespace.
@@ -52,7 +52,7 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
     ) -> impl Future<Output = client::Result<Vec<Self>>> + Send;
 }
 
-/// The notifications about names of one kind.
+/// Subscribes to the remote registry's change notifications for configs or for services.
 #[derive(Debug)]
 pub(super) struct RemoteWatch<K> {
     /// Remote changes. The set is incomplete after a connection has closed; all names must then be subscribed again.
@@ -310,7 +310,7 @@ async fn subscribe(mut asker: RequestSender, wishes: &[WatchRequest<ServiceKey>]
         let key = (namespace.as_public_str(), service.group(), service.name());
         match asker.watch_service(key).await {
             Ok(_) => {}
-            // Nacos rejects some of its own names over gRPC.
+            // Nacos rejects gRPC subscriptions for some service names that it lists itself.
             Err(ClientError::Refused(why)) => {
                 tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only by polling full lists");
             }

@@ -29,8 +29,8 @@ pub trait Watchable: GroupedKey {
     /// True if the name exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
-    /// The names that match a pattern, up to one more than the limit. This may take long and must be called where
-    /// blocking is allowed.
+    /// The names that match a pattern, up to one more than the limit. This may take long and must be called
+    /// from a blocking thread.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
     /// Waits until this node knows at least what a client could have known at the given point in time.
@@ -87,7 +87,7 @@ impl Watchable for ServiceKey {
     }
 
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ServiceKey> {
-        // Sorts before every name of the namespace.
+        // This start key sorts before every service in the namespace.
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();
         loop {

@@ -46,7 +46,7 @@ impl Access {
             ));
         }
         let differences = here.map(|_| match is_other {
-            true => "kept the password that the user has in this cluster".to_owned(),
+            true => "kept the existing password of the local user".to_owned(),
             false => String::new(),
         });
         let (user, hash) = (it.user.as_str().into(), password.clone());

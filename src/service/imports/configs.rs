@@ -85,11 +85,11 @@ impl Configs {
             options
                 .write_unless_dry_run(Outcome::Changed, self.remove(key, beta, &options.caller))
                 .await?;
-            (Outcome::Changed, "its beta release is stopped, as in the source")
+            (Outcome::Changed, "the beta release is stopped to match the source registry")
         } else {
             (
                 Outcome::Kept,
-                "its beta release was stopped in the source but is still active locally",
+                "the beta release was stopped in the source registry but is still active locally",
             )
         };
         let notes = [done.why.as_str(), why]

@@ -139,7 +139,7 @@ impl ImportJobs {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes `job` the newest one, unless one is running.
+    /// Records `job` as the latest job, unless another job is running.
     fn set_latest_job(&self, job: &Arc<Job>) -> Result<()> {
         let mut newest = self.lock_latest_job();
         if newest.as_ref().is_some_and(|before| before.is_running()) {

@@ -66,8 +66,8 @@ impl ComparedServiceSettings {
 }
 
 impl ServiceRegistry {
-    /// Imports the settings of a service and its clusters. With `may_await`, they are retained until the service has
-    /// had an instance.
+    /// Imports the settings of a service and its clusters. With `may_await`, the settings are kept until the
+    /// service's first instance registers.
     pub(super) async fn import_service(
         &self,
         it: Service,

@@ -43,7 +43,7 @@ impl fmt::Display for ImportSource {
 }
 
 impl ImportSource {
-    /// A running server, which is queried with the limits that apply to all outgoing requests.
+    /// Creates a source that reads from a running server, subject to the limits for all outgoing requests.
     ///
     /// # Errors
     /// The text is not an HTTP URL.

@@ -117,7 +117,7 @@ impl Quotas {
     /// Changes a quota. An unreadable quota is replaced if all values are given.
     ///
     /// # Errors
-    /// The name is invalid, or there are too many quotas; otherwise as for any write.
+    /// The name is invalid, there are too many quotas, or the Raft write fails.
     pub async fn set(&self, caller: &Caller, scope: &QuotaScope, wanted: QuotaChange) -> Result<()> {
         let checked = match scope {
             QuotaScope::Group(group) => validate::group(group),

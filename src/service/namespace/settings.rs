@@ -73,8 +73,8 @@ impl Services {
     /// write permission for all configs of the namespace. A new colour also replaces settings that cannot be parsed.
     ///
     /// # Errors
-    /// The caller does not have permission, the namespace does not exist, or a limit is exceeded; otherwise as for any
-    /// write.
+    /// The caller does not have permission, the namespace does not exist, a limit is exceeded, or the Raft
+    /// write fails.
     pub async fn change_namespace_settings(
         &self,
         caller: &Caller,

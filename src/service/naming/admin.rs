@@ -73,7 +73,7 @@ impl ServiceRegistry {
     /// deregistered.
     ///
     /// # Errors
-    /// The service has ephemeral instances; otherwise as for any write.
+    /// The service has ephemeral instances, or the Raft write fails.
     pub async fn register_persistent(
         &self,
         service: ServiceKey,
@@ -119,7 +119,7 @@ impl ServiceRegistry {
     /// Deregisters a persistent instance, even if this node does not know it.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn deregister_persistent(
         &self,
         service: ServiceKey,
@@ -137,7 +137,7 @@ impl ServiceRegistry {
     /// Creates a service.
     ///
     /// # Errors
-    /// The service has settings or instances already; otherwise as for any write.
+    /// The service has settings or instances already, or the Raft write fails.
     pub async fn create_service(
         &self,
         service: ServiceKey,
@@ -169,7 +169,7 @@ impl ServiceRegistry {
     /// Changes the settings of a service, except its kind.
     ///
     /// # Errors
-    /// The service does not exist; otherwise as for any write.
+    /// The service does not exist, or the Raft write fails.
     pub async fn update_service(
         &self,
         service: ServiceKey,
@@ -201,7 +201,7 @@ impl ServiceRegistry {
     /// Deletes a service and all settings of its clusters and instances.
     ///
     /// # Errors
-    /// The service does not exist or has instances; otherwise as for any write.
+    /// The service does not exist or has instances, or the Raft write fails.
     pub async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
         let missing = service_not_found(&service);
         let not_empty = naming_rejection_error(
@@ -236,7 +236,7 @@ impl ServiceRegistry {
                 )
                 .await?
             {
-                // Another request may have created it in the meantime.
+                // Another request may have created the service in the meantime.
                 Outcome::NamingDone | Outcome::NamingRefused(ServiceRejection::Exists) => {}
                 other => return Err(unexpected_outcome_error(other)),
             }
@@ -257,7 +257,7 @@ impl ServiceRegistry {
     /// [`checker`].
     ///
     /// # Errors
-    /// The service does not exist; otherwise as for any write.
+    /// The service does not exist, or the Raft write fails.
     pub async fn update_cluster(
         &self,
         service: ServiceKey,
@@ -291,7 +291,7 @@ impl ServiceRegistry {
     /// exist yet. `meant` is its kind according to the request, if given.
     ///
     /// # Errors
-    /// The service does not exist or has instances of the other kind; otherwise as for any write.
+    /// The service does not exist or has instances of the other kind, or the Raft write fails.
     pub async fn set_instance(
         &self,
         service: ServiceKey,
@@ -333,7 +333,7 @@ impl ServiceRegistry {
     /// Overrides some of the client's values of an instance.
     ///
     /// # Errors
-    /// The instance does not exist; otherwise as for any write.
+    /// The instance does not exist, or the Raft write fails.
     pub async fn patch_instance(
         &self,
         service: ServiceKey,
@@ -377,7 +377,7 @@ impl ServiceRegistry {
     /// Changes the metadata of several instances. Returns those that exist, with their kind.
     ///
     /// # Errors
-    /// As for any write. If there are more than [`NAMING_BATCH_MAX`], some may have been changed.
+    /// The Raft write fails. With more than [`NAMING_BATCH_MAX`] instances, some may have been changed.
     pub async fn update_metadata_batch(
         &self,
         service: ServiceKey,
@@ -401,7 +401,7 @@ impl ServiceRegistry {
     /// Sets the health of a persistent instance that has no health checks. The instance need not be known.
     ///
     /// # Errors
-    /// The service has ephemeral instances, or this server checks the cluster; otherwise as for any write.
+    /// The service has ephemeral instances, this server checks the cluster, or the Raft write fails.
     pub async fn set_health(
         &self,
         service: ServiceKey,
@@ -411,8 +411,8 @@ impl ServiceRegistry {
     ) -> Result<()> {
         let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
             let place = registry.find_endpoint(&service, &endpoint);
-            // As recorded from Nacos, a cluster named in the request decides whether there are checks, even if the
-            // instance is in another one.
+            // As in Nacos, the cluster named in the request determines whether health checks apply, even if
+            // the instance is in another cluster.
             let is_named = &*endpoint.cluster != Endpoint::DEFAULT_CLUSTER;
             let cluster = Arc::clone(if is_named {
                 &endpoint.cluster
@@ -457,7 +457,7 @@ impl ServiceRegistry {
     /// Stores the health of persistent instances. Instances that no longer exist are skipped.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub(in crate::service) async fn store_health(
         &self,
         changes: &[(ServiceKey, Endpoint, bool)],
@@ -508,13 +508,13 @@ impl ServiceRegistry {
             .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
 
-    /// As [`Registry::listed_kind`].
+    /// Same as [`Registry::listed_kind`].
     fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
             .with_registry(|registry, _| registry.listed_kind(service))
     }
 
-    /// The kind of instances of a service; `None` for one without instances and settings.
+    /// Whether a service is ephemeral or persistent; `None` if it has neither instances nor settings.
     pub(in crate::service) fn kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
             .with_registry(|registry, _| registry.service_kind(service))

@@ -74,11 +74,12 @@ pub struct NamingClient {
 #[derive(Debug)]
 struct Subscription {
     slot: Slot,
-    /// Shared with the client's other subscriptions that have the same filter.
+    /// The instance filter, shared with the client's other subscriptions that have the same filter.
     filter: Arc<Filter>,
     /// The version of the service that the client knows, from a response or from an acknowledged push.
     known: Stamp,
-    /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. An `Instant` has twice the size.
+    /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. Stored as an integer, which
+    /// is half the size of an `Instant`.
     held_until_us: u64,
 }
 
@@ -228,11 +229,11 @@ impl NamingClient {
             .mark(WatcherTask::Service(service.clone()), clock::now());
     }
 
-    /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is pushed
-    /// once it has.
+    /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is
+    /// pushed once loading is complete.
     ///
     /// # Errors
-    /// As for [`NamingClient::subscribe`].
+    /// Same as [`NamingClient::subscribe`].
     pub fn subscribe_deferred(&self, service: &ServiceKey, filter: &Filter) -> Result<()> {
         let service = self.add_subscription(service, filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);

@@ -78,7 +78,8 @@ impl Subscribers {
         ids
     }
 
-    /// A client by ID. Scans all services and may query other nodes, so it must be called on a thread that may block.
+    /// A client by ID. Scans all services and may query other nodes, so it must be called from a blocking
+    /// thread.
     ///
     /// # Errors
     /// There is no client with this ID.
@@ -102,7 +103,7 @@ impl Subscribers {
         })
     }
 
-    /// Instances of a client, with their services. Must be called on a thread that may block, as
+    /// Instances of a client, with their services. Must be called from a blocking thread, as
     /// [`Subscribers::client_view`].
     ///
     /// # Errors
@@ -118,7 +119,7 @@ impl Subscribers {
             .collect())
     }
 
-    /// Services that a client subscribes to, with its description. Must be called on a thread that may block, as
+    /// Services that a client subscribes to, with its description. Must be called from a blocking thread, as
     /// [`Subscribers::client_view`].
     ///
     /// # Errors
@@ -263,7 +264,8 @@ fn publisher_client_id(Endpoint { ip, port, .. }: &Endpoint, publisher: &Publish
     }
 }
 
-/// Equivalent to `id_of(..) == id` but without allocating, because it is called for every instance.
+/// Whether an instance belongs to the client `id`. Does not allocate, because it is called for every
+/// instance.
 fn has_client_id(endpoint: &Endpoint, publisher: &Publisher, id: &str) -> bool {
     let end = match publisher {
         Publisher::Connection(own) => return **own == *id,

@@ -14,7 +14,7 @@ use super::lists::{ListRange, ListedService, ServiceFilter, ServiceState};
 /// would be too long to read.
 const INSTANCES_MAX: usize = 1_000;
 
-/// An instance of a machine.
+/// A service instance that runs on a given host.
 #[derive(Clone, Debug)]
 pub struct MachineInstance {
     /// The service that the instance belongs to.

@@ -24,7 +24,7 @@ const REGEX_BYTES_MAX: usize = 1 << 20;
 /// Number of names that are visited under one lock.
 const SCAN_BATCH_SIZE: usize = 1_000;
 
-/// A range of a list.
+/// Offset and limit for paging through a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListRange {
     /// Number of elements before the range.
@@ -178,7 +178,7 @@ impl ServiceRegistry {
         window: ListRange,
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ListedService>) {
-        // A longer page is collected below, so that requests of clients are served in between.
+        // Larger pages are collected in batches below, so that client requests are served in between.
         let is_short = window.take <= SCAN_BATCH_SIZE;
         if is_short && wanted.matches_all() && visible.is_unrestricted() {
             return self.discovery.with_registry(|registry, _| {
@@ -290,7 +290,7 @@ impl ServiceRegistry {
         })
     }
 
-    /// As [`ServiceRegistry::describe`].
+    /// Same as [`ServiceRegistry::describe`].
     ///
     /// # Errors
     /// There is no such listed service.
@@ -397,7 +397,7 @@ struct NameMatcher<'a> {
 
 impl NameMatcher<'_> {
     fn new(text: &str, ignores_case: bool) -> NameMatcher<'_> {
-        // Dots occur in most names, and match the same names when treated literally.
+        // A dot alone does not make the text a regular expression: most service names contain literal dots.
         let is_expression = text.contains(['*', '+', '?', '|', '^', '$', '\\', '[', '(', '{']);
         let compile = || {
             RegexBuilder::new(&expand_wildcards(text))

@@ -33,7 +33,7 @@ const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 /// Maximum number of services that are shown, and whose subscribers are counted.
 const SHOWN_MAX: usize = 20;
 
-/// Maximum number of losses in one listing.
+/// Maximum number of lost-service events in one response.
 const LOSSES_MAX: usize = 500;
 
 /// A service that has lost its last instance.
@@ -48,16 +48,16 @@ pub struct LostService {
     pub subscribers: Option<usize>,
     /// Address of the service's last instance.
     pub last: Endpoint,
-    /// The configs that the process of that instance read. Filled in when the subscribers are counted.
+    /// The configs that the process of the last instance read. Filled in when the subscribers are counted.
     pub configs: Vec<ConfigKey>,
 }
 
-/// How a loss ended.
+/// Why a service is no longer listed as lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossResolution {
     /// The service has an instance again.
     Returned,
-    /// An operator dismissed the loss.
+    /// An operator dismissed the lost service.
     Dismissed,
 }
 
@@ -75,10 +75,11 @@ pub struct ServiceLoss {
 struct LostServiceList {
     /// Total number of services ever added.
     added: u64,
-    /// The services by number, so that the oldest is the first.
+    /// The lost services by sequence number, oldest first.
     services: BTreeMap<u64, LostService>,
     numbers: HashMap<ServiceKey, u64>,
-    /// Losses that have ended, in the order of their ends. At most [`SERVICES_MAX`]; the oldest are dropped.
+    /// Services that recovered or were dismissed, in chronological order. At most [`SERVICES_MAX`]; the
+    /// oldest are dropped.
     ended: VecDeque<ServiceLoss>,
 }
 
@@ -109,7 +110,8 @@ impl LostServiceList {
         }
     }
 
-    /// Removes a service because its loss has ended. A service that recovers immediately was never shown as lost.
+    /// Removes a service that has recovered or was dismissed. A service that recovers immediately was never
+    /// shown as lost.
     fn resolve_loss(&mut self, service: &ServiceKey, now_ms: i64, how: LossResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
@@ -124,7 +126,7 @@ impl LostServiceList {
         self.ended.push_back(ServiceLoss { lost, end });
     }
 
-    /// Losses since a time within the last day, including those that have ended, newest first.
+    /// Lost-service events since the given time (at most one day ago), including resolved ones, newest first.
     fn losses_since(&self, from_ms: i64, now_ms: i64) -> Vec<ServiceLoss> {
         let open = self.unrecovered_services(now_ms).map(|lost| ServiceLoss {
             lost: lost.clone(),
@@ -201,8 +203,8 @@ impl LostServices {
         (latest, count)
     }
 
-    /// Losses since a given time that the caller may see, newest first, including those that have ended. Limited to one
-    /// day and `LOSSES_MAX`.
+    /// Lost-service events since the given time that the caller may see, newest first, including resolved
+    /// ones. Limited to one day and `LOSSES_MAX`.
     pub fn losses_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceLoss> {
         let mut all = self.lock().losses_since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));

@@ -14,7 +14,7 @@ impl ServiceRegistry {
     /// exist.
     ///
     /// # Errors
-    /// As for any write; some instances may have been changed.
+    /// The Raft write fails; some instances may have been changed.
     pub async fn enable_instances(
         &self,
         chosen: Vec<(ServiceKey, Endpoint)>,

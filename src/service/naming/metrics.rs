@@ -15,8 +15,8 @@ pub struct NamingMetrics {
     service_count: usize,
     instance_count: usize,
     subscribe_count: usize,
-    /// Instances written by this node, and persistent ones that it checks. On a single node these are all instances, as
-    /// recorded from Nacos.
+    /// Instances written by this node, and persistent ones that it checks. On a single node these are all
+    /// instances, as observed in Nacos.
     responsible_instance_count: usize,
     client_count: usize,
     connection_based_client_count: usize,

@@ -114,7 +114,8 @@ impl Subscribers {
         }
     }
 
-    /// Subscribers of a service on all nodes: their number, and the `first` of them by address.
+    /// Subscribers of a service on all nodes: the total count, and up to `first` subscribers in address
+    /// order.
     pub async fn cluster_subscribers(&self, service: &ServiceKey, first: usize) -> SubscriberList {
         let question = PeerQuery::Subscribers {
             namespace: service.namespace().to_owned(),
@@ -134,7 +135,7 @@ impl Subscribers {
         all
     }
 
-    /// Number of subscribers of a service on this node, and the `first` of them by address.
+    /// Number of subscribers of a service on this node, and up to `first` subscribers in address order.
     pub fn local_subscribers(&self, service: &ServiceKey, first: usize) -> SubscriberList {
         let mut all = self.sorted_local_subscribers(service);
         let count = all.len();

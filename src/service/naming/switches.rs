@@ -264,7 +264,7 @@ pub struct SwitchStore {
     state: Arc<Reader>,
 }
 
-/// Values by name. For switches with several values (`pushVersion`) the name includes the part after a colon.
+/// Switch values by name. `pushVersion` has one entry per SDK, named `pushVersion:<sdk>`.
 type SwitchValues = BTreeMap<Box<str>, Box<str>>;
 
 #[derive(Debug, Default)]
@@ -374,7 +374,8 @@ impl ServiceRegistry {
     /// Sets a switch on all nodes, or only on this one if `here` is true.
     ///
     /// # Errors
-    /// There is no such switch, or the value is invalid; on all nodes also as for any write. Nothing is changed.
+    /// There is no such switch, or the value is invalid; a cluster-wide change can also fail like any Raft
+    /// write. Nothing is changed.
     pub async fn set_switch(&self, entry: &str, value: &str, here: bool, caller: &Caller) -> Result<()> {
         Switches::default().set(entry, value)?;
         if value.len() > NAMING_SWITCH_BYTES_MAX {
@@ -406,7 +407,7 @@ impl ServiceRegistry {
     }
 }
 
-/// False for the other kinds of entries that share the switch table.
+/// Whether an entry of the switch table is a naming switch; the table also stores other documents.
 fn is_switch(name: &str) -> bool {
     StoredKind::from_switch_name(name) == StoredKind::Switch
 }

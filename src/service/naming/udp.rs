@@ -134,11 +134,12 @@ impl Subscribers {
     }
 }
 
-/// Sends datagrams.
+/// Sends UDP pushes to subscribers and processes their acknowledgements.
 struct Sender {
     subscribers: Arc<Subscribers>,
     socket: UdpSocket,
-    /// Reference number of the last datagram, which acknowledgements echo. Each distinct content gets its own.
+    /// Reference number of the last datagram, which acknowledgements echo. Each distinct payload gets a new
+    /// number.
     reference: u64,
 }
 

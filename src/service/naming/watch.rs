@@ -60,7 +60,7 @@ impl UnacknowledgedPushes {
         self.pushes.add(sent, push);
     }
 
-    /// As [`RunningPushes::wait_for_completed`].
+    /// Same as [`RunningPushes::wait_for_completed`].
     async fn wait_for_completed(&mut self) -> Vec<(InFlightPush, bool)> {
         let ended = self.pushes.next_completed().await;
         self.bytes -= ended.iter().map(|(sent, _)| sent.bytes).sum::<usize>();
@@ -112,7 +112,7 @@ async fn serve(
     }
 }
 
-/// Sends everything that may be sent now.
+/// Sends all pushes that are due.
 fn send_due_pushes(
     client: &NamingClient,
     pusher: &impl NamingPusher,
@@ -163,7 +163,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
     let now = clock::now();
     match (&subject, taken) {
         (WatcherTask::Proof, true) => {
-            // If another probe is due, only the response to that one counts.
+            // If another liveness probe is pending, ignore this response and wait for the next one.
             if outbox.on_ack(&subject) {
                 client.reregister_hidden_instances();
             }
@@ -188,7 +188,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
 
 /// Adds changed services to the outbox.
 fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
-    // The selection of all items is never used for naming clients.
+    // Changes for naming clients always name individual services, never "all".
     let ItemSelection::Some(subjects) = due.which else {
         return;
     };

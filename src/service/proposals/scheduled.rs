@@ -23,7 +23,7 @@ use engine::error::{Error, Result};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// A scheduled time that was missed by more than this is not published late.
+/// Maximum delay after its scheduled time at which a proposal is still published, in milliseconds.
 const PUBLISH_LATENESS_MAX_MS: i64 = 3_600_000;
 
 /// Wakes [`run_scheduled_publisher`] when a scheduled time may have changed.
@@ -84,7 +84,7 @@ impl Proposals {
     async fn wait_until_due_as_leader(&self) -> bool {
         let mut status = self.log.consensus().status_changes();
         loop {
-            // A notification since the state was read is stored, so no change is missed.
+            // `Notify` keeps a notification that was sent after the state was read, so no change is missed.
             let changed = self.schedules.changed.notified();
             match time_until_due(self.state.next_scheduled_time_ms(), clock::wall_ms()) {
                 None => changed.await,
@@ -113,7 +113,8 @@ impl Proposals {
             let Some(due_ms) = proposal.scheduled_time_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
             };
-            // After a clock jump, a scheduled time may only appear to be missed. Abandoning it could not be undone.
+            // After a clock jump, a scheduled time may only appear to be missed. Cancelling the schedule
+            // would be irreversible.
             let is_in_doubt =
                 now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.settled_now_ms().is_none();
             if !is_in_doubt && !proposal.has_common_target(&waiting) {

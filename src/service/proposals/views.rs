@@ -55,7 +55,7 @@ impl Proposals {
     /// The proposals that the caller may read, the newest first, or only the one with the number `id`.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
         let (access, caller) = (Arc::clone(&self.access), caller.clone());
         self.read_tables(move |state| {
@@ -101,7 +101,7 @@ impl Proposals {
     /// The contents of a proposal, in the order of its configs.
     ///
     /// # Errors
-    /// The proposal does not exist, the caller may not read it, or the tables cannot be read.
+    /// The proposal does not exist, the caller may not read it, or reading from storage fails.
     pub async fn proposed_contents(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
         let turn = Arc::clone(&self.reviews).acquire_owned().await;
         let proposal = self.require_proposal(id).await?;
@@ -117,7 +117,7 @@ impl Proposals {
     /// have.
     ///
     /// # Errors
-    /// The requested rules would be rejected, or the tables cannot be read.
+    /// The requested rules would be rejected, or reading from storage fails.
     pub async fn rules(
         &self,
         caller: &Caller,

@@ -37,7 +37,7 @@ impl Publication {
 pub struct Release {
     pub(super) steps: Vec<Step>,
     pub(super) form: ReleaseEntryKind,
-    /// As [`Publication::is_copy`], for all steps.
+    /// Like [`Publication::is_copy`], for all steps.
     pub(super) is_copy: bool,
     /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
     pub(super) subject: Option<(NamespaceId, String)>,

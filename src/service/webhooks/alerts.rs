@@ -15,7 +15,8 @@ use domain::model::{NamespaceId, ServiceKey};
 
 /// Maximum size of the alerts that are stored with a position, in bytes.
 const STORED_BYTES_MAX: usize = 8_192;
-/// Number of known alerts above which alerts are dropped for services that are no longer in the list of lost services.
+/// Number of tracked alerts above which the alerts of services that have left the lost-service list are
+/// evicted.
 const KNOWN_ALERTS_MAX: usize = 2_000;
 /// Maximum number of notices that are queued for a receiver. Above this limit, the newest ones about services and
 /// logins are dropped.
@@ -39,7 +40,8 @@ impl Alert {
         (self.kind, &self.target)
     }
 
-    /// Priority when not all alerts fit: lower ranks come first, because clients can cause any number of the others.
+    /// Priority when not all alerts fit; lower ranks are kept first. Service and login alerts rank last,
+    /// because clients can trigger any number of them.
     fn rank(&self) -> u8 {
         match self.kind {
             WebhookEventKind::Node => 0,
@@ -81,7 +83,7 @@ pub(super) struct AlertCheckResult {
     pub(super) silent: BTreeSet<Alert>,
 }
 
-/// The alert state of one hook.
+/// The alert state of one webhook.
 #[derive(Debug, Default)]
 pub(super) struct HookAlerts {
     /// The active alerts, as the receiver will know them once it has accepted all queued notices.
@@ -137,7 +139,7 @@ impl HookAlerts {
             self.known
                 .retain(|trouble| going_on.contains(&trouble.identity()));
         }
-        // The end of a lockout, or of keeping instances for a proxy, needs no notice.
+        // No notice is sent when a login lockout or a proxy failure alert ends.
         let over = over
             .into_iter()
             .filter(|trouble| !matches!(trouble.kind, WebhookEventKind::Login | WebhookEventKind::Proxy));
@@ -189,8 +191,8 @@ mod tests {
         }
     }
 
-    /// Targets of the notices for a hook of the namespace `prod`, and whether each is resolved. The receiver accepts
-    /// them.
+    /// Targets of the notices for a webhook of the namespace `prod`, and whether each is resolved. The
+    /// receiver accepts them.
     fn deliver_notices(
         problems: &mut HookAlerts,
         found: &AlertCheckResult,
@@ -221,7 +223,8 @@ mod tests {
         assert_eq!(deliver_notices(&mut problems, &found, false), started);
         assert_eq!(deliver_notices(&mut problems, &found, false), []);
 
-        // A new leader knows of no lost service, and has missed the node only once. Neither counts as recovered.
+        // A new leader knows of no lost service, and has found the node unreachable only once. Neither counts
+        // as recovered.
         let mut problems = HookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
         let first_look = AlertCheckResult {
             present: BTreeSet::new(),

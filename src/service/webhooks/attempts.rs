@@ -34,7 +34,7 @@ pub struct DeliveryAttempt {
     pub(super) error: String,
 }
 
-/// For each hook number, the ID of the webhook that has it, and its attempts, oldest first.
+/// Recent delivery attempts by webhook number: the webhook's ID and its attempts, oldest first.
 #[derive(Debug, Default)]
 pub(in crate::service) struct DeliveryAttemptLog(
     Mutex<[(String, VecDeque<DeliveryAttempt>); HOOKS_MAX as usize]>,
@@ -66,7 +66,7 @@ impl Webhooks {
     /// The latest delivery attempts for a webhook on all nodes, newest first.
     ///
     /// # Errors
-    /// There is no hook with this number.
+    /// There is no webhook with this number.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<DeliveryAttempt>> {
         let id = self.require_hook(number)?.id;
         let mut all = self.attempts.for_hook(&id);

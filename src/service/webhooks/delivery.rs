@@ -27,7 +27,7 @@ use engine::error::{Error, Result};
 
 /// Interval at which new audit log rows are read.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Changes are batched until there was none for [`POLL_INTERVAL`], but no longer than this.
+/// Maximum batching delay. A batch is sent earlier if no change arrives for [`POLL_INTERVAL`].
 const BATCH_DELAY_MAX: Duration = Duration::from_secs(30);
 /// Backoff delays after failed attempts; the last one is repeated.
 const RETRY_DELAYS: [Duration; 3] = [
@@ -54,8 +54,8 @@ const READ_BATCH_SIZE: usize = 2_000;
 /// changes in a millisecond, and the sum stays below 2^53, which any JSON parser can represent.
 const RESTORE_OFFSET_PER_MS: u64 = 1_000;
 
-/// Delivers the messages of the hook with this number whenever this node is the leader. Runs until its task is
-/// cancelled.
+/// Delivers the messages of the webhook with this number whenever this node is the leader. Runs until its
+/// task is cancelled.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
     let mut delivery: Option<Delivery> = None;
     let failures = FailureLog::new("reading or storing the changes for a webhook");
@@ -83,7 +83,7 @@ fn selected_rows(
     filter: &WebhookFilter,
     rows: Vec<(u64, Record)>,
 ) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
-    // A proposal that ended long ago has no configs.
+    // The configs of a proposal that was closed long ago are no longer stored.
     let proposed = |id| {
         Ok(state
             .proposal(id)?
@@ -123,18 +123,18 @@ struct Delivery {
 struct PendingBatch {
     /// Rows of the audit log with their numbers.
     changes: Vec<(u64, Record)>,
-    /// Added to the numbers of rows in messages.
+    /// Offset that is added to audit row numbers in messages.
     offset: u64,
     troubles: HookAlerts,
-    /// The latest alert check result that has been processed for this hook.
+    /// The latest alert check result that has been processed for this webhook.
     noted: Option<Arc<AlertCheckResult>>,
     /// When the first of the changes was read.
     since: Instant,
 }
 
 impl Delivery {
-    /// The current delivery: the previous one, unless the hook was changed or resumed. `None` if the hook is disabled,
-    /// or another node is the leader.
+    /// Returns the delivery state to use: `before`, or a new state if the webhook was changed or resumed.
+    /// `None` if the webhook is disabled or this node is not the leader.
     fn current(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
@@ -212,7 +212,8 @@ impl Delivery {
         self.update_stored_alerts();
     }
 
-    /// Copies the alerts that the receiver knows into the position. Returns true if they changed.
+    /// Records the alerts that the receiver has accepted in the delivery position. Returns true if they
+    /// changed.
     fn update_stored_alerts(&mut self) -> bool {
         let known = self.gathered.troubles.alerts_to_persist();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
@@ -222,7 +223,7 @@ impl Delivery {
         true
     }
 
-    /// Reads the next rows. Returns true if none of them is for this hook.
+    /// Reads the next rows. Returns true if none of them is for this webhook.
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.gathered.changes.len();
         while self.gathered.changes.len() < CHANGES_MAX {
@@ -336,8 +337,8 @@ impl Delivery {
         self.store_position(webhooks).await
     }
 
-    /// Writes the delivery position to the Raft log. Writes nothing if the hook was resumed in the meantime; the next
-    /// delivery starts from the resumed position.
+    /// Writes the delivery position to the Raft log. Writes nothing if the webhook was resumed in the
+    /// meantime; the next delivery starts from the resumed position.
     async fn store_position(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
         let seen = webhooks.documents.current::<DeliveryPosition>(&self.number);

@@ -32,11 +32,11 @@ pub enum WebhookEventKind {
     Login,
     /// Backups fail, and succeed again.
     Backup,
-    /// A proxy fails, and the instances behind it are kept. Sent to hooks that subscribe to `Service`.
+    /// A proxy fails, and the instances behind it are kept. Sent to webhooks that subscribe to `Service`.
     Proxy,
 }
 
-/// The events that a hook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
+/// The events that a webhook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -56,8 +56,8 @@ pub struct WebhookFilter {
 }
 
 impl WebhookFilter {
-    /// An audit row as it is sent to the hook; `None` if the filter excludes it. `proposed` returns the configs of a
-    /// proposal.
+    /// An audit row as it is sent to the webhook; `None` if the filter excludes it. `proposed` returns the
+    /// configs of a proposal.
     pub(super) fn select(
         &self,
         mut record: Record,
@@ -80,7 +80,8 @@ impl WebhookFilter {
         if self.matches_subject(subject) {
             return Ok(Some(record));
         }
-        // The row of a proposal names only its first config. The hook gets the first one that matches its filter.
+        // The row of a proposal names only its first config. The webhook gets the first one that matches its
+        // filter.
         let Some((id, rest)) =
             Record::parse_proposal_number(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
         else {
@@ -106,7 +107,8 @@ impl WebhookFilter {
         AuditSubject::from_resource_string(kind, text).is_some_and(|subject| self.matches_subject(subject))
     }
 
-    /// Whether the patterns match the namespace, group and name of a subject, as far as it has them.
+    /// Whether the patterns match the namespace, group and name of the changed resource; missing parts are
+    /// ignored.
     fn matches_subject(&self, subject: AuditSubject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
@@ -114,7 +116,7 @@ impl WebhookFilter {
             matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
         });
         let has_item = subject.item.is_none_or(|(group, name)| {
-            // These configs describe tools with their credentials, so they are never sent to a hook.
+            // MCP tool configs can contain credentials, so they are never sent to a webhook.
             group != mcp::MCP_TOOLS_GROUP && matches(&self.group_name, group) && matches(&self.data_id, name)
         });
         has_namespace && has_item
@@ -125,7 +127,8 @@ impl WebhookFilter {
 mod tests {
     use super::*;
 
-    /// The target that a hook for the namespace `dev` gets. Every proposal has a config in `prod` and one in `dev`.
+    /// The target that a webhook for the namespace `dev` gets. Every proposal has a config in `prod` and one
+    /// in `dev`.
     fn delivered_target(action: Action, target: &str) -> Option<String> {
         let filter = WebhookFilter {
             namespace_id: "dev".to_owned(),

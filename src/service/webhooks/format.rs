@@ -1,4 +1,4 @@
-//! Message formats: the plain one, and those of chat services.
+//! Webhook message formats: plain JSON and the formats of chat services.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -15,7 +15,7 @@ use engine::error::{Error, Result};
 /// Prefix of secrets in the plain format.
 pub(super) const SECRET_PREFIX: &str = "whsec_";
 
-/// Format of the messages of a hook.
+/// Format of the messages of a webhook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -120,7 +120,7 @@ impl Format {
                 let text: String = text.unwrap_or_default().chars().take(200).collect();
                 Err(format!("the receiver returned code {code}: {text}"))
             }
-            None => Err("the response of the receiver contains no code".to_owned()),
+            None => Err("the webhook response contains no result code".to_owned()),
         }
     }
 }
@@ -142,7 +142,7 @@ fn neutralize_mentions(text: &str) -> String {
     text
 }
 
-/// The key in a secret of the plain format.
+/// Decodes the signing key from a `whsec_` secret.
 pub(super) fn decode_signing_key(secret: &str) -> Option<Vec<u8>> {
     let key = BASE64_STANDARD.decode(secret.strip_prefix(SECRET_PREFIX)?).ok()?;
     (24..=64).contains(&key.len()).then_some(key)
@@ -185,7 +185,7 @@ mod tests {
             (
                 Format::WeCom,
                 "<html>",
-                Some("the response of the receiver contains no code"),
+                Some("the webhook response contains no result code"),
             ),
             (Format::Slack, "ok", None),
             (Format::Plain, "", None),

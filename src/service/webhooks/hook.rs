@@ -23,7 +23,7 @@ const SECRET_BYTES_MAX: usize = 2_048;
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Hook {
-    /// Random ID that distinguishes the hook from an earlier one with the same number.
+    /// Random ID that distinguishes the webhook from an earlier one with the same number.
     pub id: String,
     /// Name of the webhook.
     pub name: String,
@@ -36,9 +36,9 @@ pub struct Hook {
     /// Language of chat messages. Only stored if it is not English, which requires feature level 4.
     #[serde(skip_serializing_if = "Language::is_default")]
     pub language: Language,
-    /// The events that the hook subscribes to.
+    /// The events that the webhook subscribes to.
     pub filter: WebhookFilter,
-    /// Whether the hook is enabled.
+    /// Whether the webhook is enabled.
     pub is_on: bool,
 }
 
@@ -50,22 +50,22 @@ impl Document for Hook {
     }
 }
 
-/// A new or changed hook. Fields that are `None` are left unchanged.
+/// A new or changed webhook. Fields that are `None` are left unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct HookChange {
     /// Name of the webhook.
     pub name: Option<String>,
     /// URL of the receiver.
     pub url: Option<String>,
-    /// Secret for signatures. One is generated for a new hook in the plain format if none is given.
+    /// Secret for signatures. One is generated for a new webhook in the plain format if none is given.
     pub secret: Option<String>,
     /// Format of the messages.
     pub form: Option<Format>,
     /// Language of chat messages.
     pub language: Option<Language>,
-    /// The events that the hook subscribes to.
+    /// The events that the webhook subscribes to.
     pub filter: Option<WebhookFilter>,
-    /// Whether the hook is enabled.
+    /// Whether the webhook is enabled.
     pub is_on: Option<bool>,
 }
 
@@ -172,7 +172,7 @@ impl Hook {
     }
 }
 
-/// The delivery position of a hook.
+/// The delivery position of a webhook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct DeliveryPosition {
@@ -186,9 +186,9 @@ pub(super) struct DeliveryPosition {
     pub(super) error: String,
     /// Whether the server has stopped retrying.
     pub(super) is_stopped: bool,
-    /// Number of times that the hook was resumed. A change restarts the delivery.
+    /// Number of times that the webhook was resumed. Incrementing the count restarts the delivery.
     pub(super) resumed: u64,
-    /// The active alerts that the hook has been notified of.
+    /// The active alerts that the webhook has been notified of.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) troubles: BTreeSet<Alert>,
 }
@@ -202,9 +202,9 @@ impl Document for DeliveryPosition {
 }
 
 impl DeliveryPosition {
-    /// A position at this row that replaces the one that was read, and restarts the delivery.
+    /// Returns a position that replaces the stored one and restarts delivery from the given audit row.
     pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryPosition {
-        // No delivery runs with a position that cannot be read, so its count does not matter.
+        // If the stored position cannot be parsed, no delivery is running, so its resume count is irrelevant.
         let before = seen.value::<DeliveryPosition>().ok().flatten();
         DeliveryPosition {
             next,

@@ -10,7 +10,7 @@ use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
 use domain::syntax::without_content_excerpt;
 
-/// Maximum number of changes in a message. An import of this many configs is one message.
+/// Maximum number of changes in a message. An import of up to this many configs fits into one message.
 pub(super) const CHANGES_MAX: usize = 10_000;
 
 /// Maximum number of changes, and of alerts, in the human-readable text.
@@ -39,7 +39,7 @@ pub(super) struct Message {
     troubles: Vec<AlertNotice>,
 }
 
-/// A change, without any content.
+/// A change as reported to a webhook. It never includes config content.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ReportedChange {
@@ -174,9 +174,9 @@ impl Message {
         text
     }
 
-    /// The deduplication key of the message within its hook. Receivers drop a message whose ID they have seen, so the
-    /// key is the same if and only if the content is. Alerts and tests have no numbers, so `round` distinguishes them
-    /// from identical earlier ones.
+    /// The deduplication key of the message within its webhook. Receivers drop a message whose ID they have
+    /// seen, so the key is the same if and only if the content is. Alerts and tests have no numbers, so
+    /// `round` distinguishes them from identical earlier ones.
     pub(super) fn dedup_key(&self, round: u64) -> String {
         let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
         let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);

@@ -55,7 +55,7 @@ impl WebhookRateLimiter {
         times.push_back(now);
     }
 
-    /// Pauses all hooks of a bot. Other receivers have no shared limit.
+    /// Pauses all webhooks of a bot. Other receivers have no shared limit.
     pub(super) fn pause(&self, hook: &Hook, now: Instant, pause: Duration) {
         if hook.form != Format::Plain {
             self.lock_recent_windows(now)

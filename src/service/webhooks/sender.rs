@@ -47,7 +47,7 @@ pub struct ReceiverResponse {
     pub retry_after: Option<Duration>,
 }
 
-/// How this server reaches receivers.
+/// Network settings for outgoing webhook requests.
 #[derive(Clone, Debug)]
 pub struct EgressSettings {
     /// Restricts the addresses that receivers may have.
@@ -56,7 +56,7 @@ pub struct EgressSettings {
     pub proxy: Option<Proxy>,
 }
 
-/// Sends the messages of one hook. Its connection stays open for the next message.
+/// Sends the messages of one webhook. Its connection stays open for the next message.
 pub(super) struct Sender {
     form: Format,
     language: Language,
@@ -200,7 +200,7 @@ fn client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
     })
 }
 
-/// An error without the path and the query, which may contain a token.
+/// Formats an error without the URL's path and query, which may contain a token.
 fn redact_url_path(error: &HttpError) -> String {
     match error {
         HttpError::NotUrl(_) => "invalid URL".to_owned(),

@@ -241,7 +241,7 @@ mod tests {
         )))
     }
 
-    /// The result for bob, who may write in `dev` and `prod`, if these edits are ordered before his command.
+    /// Rechecks a write by bob, who may write in `dev` and `prod`, after applying the given access edits.
     fn recheck_write(edits: Vec<DirectoryEdit>, command: &Command, by_password: bool) -> Result<()> {
         let setup = [
             create_user_edit("bob"),

@@ -72,7 +72,7 @@ impl Detector {
         if is_stuck {
             self.target = ahead.unwrap_or_default();
         } else if ahead.is_none() && seen.best_peer.is_some() {
-            // A cluster that was restored or forced may never reach the target.
+            // After a restore or a forced recovery, the cluster may never reach the target index.
             self.target = Index(0);
         }
         self.staleness = match (seen.applied < self.target, self.staleness) {
@@ -117,7 +117,7 @@ mod tests {
             }
         }
 
-        /// The result after the same observation in each of these seconds.
+        /// Feeds the detector the same observation once per second, and returns the final result.
         fn observe_for_seconds(
             &mut self,
             seconds: u32,

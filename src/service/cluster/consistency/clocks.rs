@@ -14,7 +14,7 @@ const SKEW_THRESHOLD_MS: i64 = 1_000;
 /// Number of rounds that must detect the skew. A node that was briefly paused responds with an old time.
 const CONFIRMATION_ROUNDS: u32 = 5;
 
-/// Time of another node compared with that of this one.
+/// Clock offset of a peer relative to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Offset {
     /// The member's time minus the local time, in milliseconds.
@@ -24,8 +24,8 @@ pub(super) struct Offset {
 }
 
 impl Offset {
-    /// `theirs` was read between `asked` and `answered`, all as Unix time in milliseconds. `None` if the peer reported
-    /// no time.
+    /// Estimates a peer's clock offset. The peer's time `theirs` was read between `asked` and `answered`, all
+    /// as Unix time in milliseconds. `None` if the peer reported no time.
     pub(super) fn measure(theirs: i64, asked: i64, answered: i64) -> Option<Offset> {
         let error_ms = answered
             .checked_sub(asked)

@@ -85,8 +85,8 @@ impl Comparison {
         compared
     }
 
-    /// Members that differ from others: each one that differs from a majority whose members agree, and all other
-    /// differing pairs.
+    /// Returns the divergences: each member that differs from an agreeing majority, and every other pair of
+    /// members that differ.
     pub(super) fn divergences(&self, members: &Configuration) -> Vec<Divergence> {
         let alone: BTreeSet<NodeId> = members
             .members
@@ -106,7 +106,7 @@ impl Comparison {
         found
     }
 
-    /// Members that differ from this one.
+    /// The members whose state differs from that of the given member.
     pub(super) fn differing_members(&self, node: NodeId) -> Vec<NodeId> {
         let pairs = self
             .0
@@ -204,8 +204,8 @@ impl MemberPair {
             }
             return true;
         }
-        // A node that was restored from a copied data directory differs from the entry that follows the last one at
-        // which both states were equal.
+        // The divergence starts at the first common entry after the last matching one, for example on a node
+        // that was restored from a copied data directory.
         let first = common
             .iter()
             .find(|(index, _)| equal.is_none_or(|equal| *index > equal));

@@ -45,7 +45,7 @@ pub struct ListenerInfo<'a> {
     pub agent: &'a str,
     /// The module of the SDK that uses this connection (`config` or `naming`), if the client reports it.
     pub module: Option<&'a str>,
-    /// Namespace of the client, in its own spelling.
+    /// Namespace ID as the client sent it.
     pub namespace: &'a str,
 }
 
@@ -65,7 +65,7 @@ impl ListenerInfo<'_> {
 #[derive(Debug)]
 pub(super) struct UnreportedListens {
     namespace: NamespaceId,
-    /// The client's spelling of the namespace. The client uses it as a key of its own cache.
+    /// The namespace ID as the client sent it. The client uses it as a key of its own cache.
     spelling: Box<str>,
     /// Time by which the client will have reported its configs.
     until: Instant,
@@ -74,7 +74,8 @@ pub(super) struct UnreportedListens {
 }
 
 impl UnreportedListens {
-    /// `None` for a client that reports its configs as soon as it has connected.
+    /// Starts tracking unreported configs; `None` for a client that reports its configs as soon as it
+    /// connects.
     pub(super) fn for_client(who: &ListenerInfo<'_>, push: &Arc<ConfigPush>) -> Option<UnreportedListens> {
         who.reports_configs_late().then(|| UnreportedListens {
             namespace: NamespaceId::new(who.namespace),
@@ -129,7 +130,7 @@ impl SpeculativeChanges {
             them.left -= changes.len();
             return changes;
         }
-        // Dropped, so that later changes do not wake this task.
+        // Drop the subscription, so that later changes do not wake this task.
         *guesses = None;
         std::future::pending().await
     }

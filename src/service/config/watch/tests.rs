@@ -172,7 +172,7 @@ async fn listen_returns_changes_in_order_and_later_changes_notify() {
     .await;
 }
 
-/// If a config were compared before it is registered, this race would lose the update.
+/// If the MD5 were compared before the watch is registered, a change in between would be lost.
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);

@@ -19,7 +19,7 @@ fn members(count: u64) -> Configuration {
     }
 }
 
-/// The state after an entry, of the common history or of a different one.
+/// Builds the state digest after a log entry, for the shared history or a diverged one.
 fn point(index: u64, history: u64) -> DigestPoint {
     DigestPoint {
         index: Index(index),

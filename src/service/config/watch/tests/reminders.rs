@@ -67,8 +67,8 @@ async fn client_that_refreshes_gets_no_reminder() {
     .await;
 }
 
-/// The Go SDK (2.3.5) first compares the config that it was notified of. After reading it, it considers all other
-/// configs up to date.
+/// The Go SDK (2.3.5) first compares the config that it was notified of. After reading that config, the SDK
+/// considers all other configs up to date.
 #[tokio::test(start_paused = true)]
 async fn reminders_recover_dropped_concurrent_notifications() {
     let all: Vec<String> = (0..30).map(|number| format!("config {number:02}")).collect();
