@@ -21,7 +21,7 @@ const QUOTED_CHARS_MAX: usize = 256;
 pub struct TextError {
     /// HTTP status.
     pub status: u16,
-    /// Body.
+    /// Plain-text body of the response.
     pub text: String,
 }
 
@@ -164,7 +164,7 @@ pub fn v2(error: &Error) -> CodedError {
 pub fn v3(error: &Error) -> CodedError {
     let in_v2 = v2(error);
     match error {
-        // More parameters are fields of form objects than in v2.
+        // API v3 reports more missing parameters as form fields than v2 does.
         Error::Missing {
             name: name @ ("serviceName" | "entry" | "value"),
             ..

@@ -38,7 +38,7 @@ pub mod settings {
         Guarded, HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation, SETTINGS, Secret,
         Setting, Settings, Storage, ValueSource, find,
     };
-    // The name in version 0.1.
+    // Alias for compatibility with version 0.1.
     #[doc(hidden)]
     pub use engine::settings::ValueSource as Origin;
 }
@@ -48,7 +48,7 @@ pub mod consensus {
     pub use engine::consensus::{Counts, Handle, NodeStatus, ProposeError, QueueLengths, ReadError};
 }
 
-/// The time, for the deadlines that [`consensus::Handle`] takes.
+/// The clock used for the deadlines passed to [`consensus::Handle`].
 pub mod clock {
     pub use engine::clock::{now, wall_ms};
 }
@@ -69,7 +69,7 @@ pub use domain::{access, model, state};
 #[doc(hidden)]
 pub use engine::tls;
 
-// Internal. The tests of this package use them.
+// Internal modules, public only for this package's tests.
 #[doc(hidden)]
 pub mod api_code;
 #[doc(hidden)]

@@ -23,7 +23,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[expect(
     unsafe_code,
-    reason = "jemalloc looks for its settings under this name; nothing else has it"
+    reason = "jemalloc reads its options from this symbol, and no other symbol has the same name"
 )]
 #[unsafe(export_name = "_rjem_malloc_conf")]
 #[used]

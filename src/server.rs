@@ -53,12 +53,12 @@ pub struct Server {
     is_repair_due: watch::Receiver<bool>,
     old_copy: watch::Receiver<Option<Boot>>,
     removed: watch::Receiver<Option<Removal>>,
-    /// Connections of clients, which are closed first.
+    /// Shutdown signal for client connections, which are closed first.
     clients: Shutdown,
-    /// The raft core, its threads, and background tasks.
+    /// Shutdown signal for the Raft core, its threads and background tasks.
     node: Shutdown,
-    /// Connections of peers. They are closed last, so that leadership can be transferred and acknowledgements can be
-    /// sent.
+    /// Shutdown signal for peer connections. They are closed last, so that leadership can be transferred and
+    /// acknowledgements can be sent.
     network: Shutdown,
     discovery: Arc<Discovery>,
     gateway: Weak<Gateway>,
@@ -165,7 +165,7 @@ impl Server {
         self.gateway.upgrade()
     }
 
-    /// The raft core.
+    /// Returns a handle to the Raft core.
     pub fn consensus(&self) -> &Handle {
         &self.handle
     }

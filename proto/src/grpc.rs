@@ -44,7 +44,7 @@ pub enum FrameError {
 /// Prepends the five-byte prefix to an uncompressed message.
 #[must_use]
 pub fn frame(message: &[u8]) -> Bytes {
-    let length = u32::try_from(message.len()).expect("a message is far below four gigabytes");
+    let length = u32::try_from(message.len()).expect("the message length fits in u32");
     let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + message.len());
     bytes.extend_from_slice(&[0]);
     bytes.extend_from_slice(&length.to_be_bytes());

@@ -13,7 +13,7 @@
 #[expect(
     missing_docs,
     clippy::large_enum_variant,
-    reason = "generated; an envelope lives for one call"
+    reason = "generated code; envelopes are short-lived, so their size does not matter"
 )]
 pub mod command {
     include!("generated/command.rs");
@@ -23,7 +23,7 @@ pub mod command {
 #[expect(
     missing_docs,
     clippy::large_enum_variant,
-    reason = "generated; documented in cluster.proto, and a response lives for one call"
+    reason = "generated code, documented in cluster.proto; responses are short-lived"
 )]
 pub mod cluster {
     include!("generated/cluster.rs");

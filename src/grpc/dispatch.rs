@@ -45,7 +45,7 @@ pub struct HandlerEntry {
 /// A request of a registered client.
 #[derive(Debug)]
 pub struct Call {
-    /// The client.
+    /// The client that sent the request.
     pub client: Arc<Client>,
     /// The request as received: headers, and the JSON from which the parsed request borrows.
     pub payload: Payload,
@@ -153,7 +153,7 @@ impl Call {
     pub(super) async fn compress(&self, json: &SharedJson) -> bool {
         let is_needed = self.takes_gzip && json.needs_compression();
         if is_needed {
-            // Boxed, because few requests need it.
+            // Boxed to keep the future small, because few responses are compressed.
             Box::pin(json.compress()).await;
         }
         is_needed
@@ -190,7 +190,7 @@ impl Call {
 pub enum Failure {
     /// Sent in the response type of the request, with `resultCode` 500. The client treats it as a regular response.
     Answer {
-        /// `errorCode`
+        /// Sent as `errorCode`.
         code: i32,
         /// Error message for the client.
         message: String,
@@ -200,7 +200,7 @@ pub enum Failure {
     /// client is not registered: a naming client that switches nodes removes and re-registers its instances, which
     /// would not solve the problem.
     Exception {
-        /// `resultCode` and `errorCode`
+        /// Sent as both `resultCode` and `errorCode`.
         code: i32,
         /// Error message for the client.
         message: String,
@@ -354,7 +354,7 @@ impl HandlerTable {
         HandlerTable { rows, by_name }
     }
 
-    /// Finds a row by type name and returns it with its position.
+    /// Finds a handler entry by request type name, and returns it with its index.
     pub(super) fn find(&self, name: &str) -> Option<(usize, &'static HandlerEntry)> {
         let at = *self.by_name.get(name)?;
         Some((at, self.rows.get(at)?))
@@ -382,7 +382,7 @@ pub(super) async fn run(
         admission::admission_client(&call),
     );
     let answer = match is_full || clients.admission.is_needed() || slot.is_busy() {
-        // Boxed, because few requests need it.
+        // Boxed to keep the future small, because few requests go through admission control.
         true => Box::pin(admission::run(row, call, slot, tally, is_full)).await,
         false => handle(row, call).await,
     };
@@ -424,8 +424,8 @@ impl Future for CatchPanic {
     }
 }
 
-/// Defines rows of the table: `Request => Response: handler`, where the handler is `async fn(&Call, Request<'_>) ->
-/// Result<Response<'_>, Failure>`.
+/// Defines handler table entries: `Request => Response: handler`, where the handler is `async fn(&Call,
+/// Request<'_>) -> Result<Response<'_>, Failure>`.
 ///
 /// The generated code parses the JSON (responding with 502 if it is malformed), echoes the request ID, and converts a
 /// failure into a response. The type name of the request is also the label of its metrics.

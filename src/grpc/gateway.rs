@@ -26,13 +26,13 @@ use engine::shutdown::Shutdown;
 
 /// Serves SDKs. Contains the state shared by all client connections.
 pub struct Gateway {
-    /// `None` in tests of the layers below the handlers.
+    /// The service layer; `None` in transport-level tests.
     services: Option<Arc<Services>>,
     pub(super) connections: Arc<Connections>,
     pub(super) table: HandlerTable,
     pub(super) readiness: Arc<Readiness>,
     pub(super) metrics: Arc<Grpc>,
-    /// Budget for requests that are being read.
+    /// Memory budget for request bodies that are being read.
     pub(super) bodies: Budget,
     /// Triggered when clients are to be disconnected.
     pub(super) stopping: Shutdown,

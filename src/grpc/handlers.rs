@@ -57,7 +57,8 @@ pub(super) fn on_stream_ending(client: &Client) {
     config::trigger_reconnect(client);
 }
 
-/// Withholds configs, services and names that the client may not read, and resumes pushes for those that it may.
+/// Suspends pushes of the configs, services and fuzzy watch matches that the client may not read, and resumes
+/// the permitted ones.
 pub(super) fn recheck_permissions(
     client: &Client,
     gateway: &Gateway,

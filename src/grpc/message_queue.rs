@@ -47,7 +47,7 @@ struct State {
     /// Whether the first queued message was partially sent. In that case the stream must be reset instead of ended
     /// gracefully.
     is_amid: bool,
-    /// Time since which a message has been waiting, as [`ConnectionHandle::age_ms`].
+    /// Time at which the queue started waiting to send, as [`ConnectionHandle::age_ms`].
     waiting_since_ms: u64,
     /// Waker of the task that sends waiting messages.
     sender: Option<Waker>,
@@ -219,7 +219,7 @@ impl MessageQueue {
         }
     }
 
-    /// Ignores poisoning: no code panics while it holds the lock.
+    /// Locks the queue state. Mutex poisoning is ignored: no code panics while it holds the lock.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

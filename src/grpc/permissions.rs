@@ -36,7 +36,7 @@ pub(super) struct ClientPermissions<'a> {
 }
 
 impl<'a> ClientPermissions<'a> {
-    /// `access` is `None` in tests of the layers below the handlers.
+    /// Looks up a client's permissions. `access` is `None` in transport-level tests.
     pub(super) fn for_client(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
         let access = access.filter(|access| access.requires_auth(ApiArea::Applications));
         let identities = access.map(|access| access.identities(&client.logins));
@@ -133,7 +133,7 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
     }
 }
 
-/// Records every client that has state for which it would need credentials.
+/// Records the clients whose subscriptions or registrations would be denied if authentication were required.
 async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
     for client in gateway.connections.clients() {
         let identities = access.identities(&client.logins);

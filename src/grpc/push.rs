@@ -29,7 +29,7 @@ const MIN_READ_BYTES_PER_SECOND: u64 = 32 << 10;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushError {
     /// The client is not currently reading. Nothing was sent.
-    #[error("the client reads too slowly")]
+    #[error("the client is reading pushes too slowly")]
     Busy,
     /// No acknowledgement arrived in time. The client may nevertheless have handled the push.
     #[error("timed out waiting for the acknowledgement")]
@@ -47,7 +47,7 @@ pub enum PushError {
     Gone,
 }
 
-/// The pushes to one client.
+/// Tracks the pushes to one client and their acknowledgements.
 #[derive(Debug)]
 pub(super) struct Pushes {
     queue: Arc<MessageQueue>,
@@ -123,7 +123,7 @@ impl Client {
     ) -> Result<(), PushError> {
         let takes_gzip = self.pushes.queue.takes_gzip;
         if takes_gzip && json.needs_compression() {
-            // Boxed, because few pushes need it.
+            // Boxed to keep the future small, because few pushes are compressed.
             Box::pin(json.compress()).await;
         }
         let started = self

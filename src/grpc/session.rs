@@ -66,7 +66,7 @@ pub(super) struct GrpcSession {
     answers: Semaphore,
     /// Budget for requests that are being read.
     pub(super) bodies: Budget,
-    /// The connection's slot in the admission queue. `None` in tests of the layers below the handlers.
+    /// The connection's slot in the admission queue. `None` in transport-level tests.
     seat: Option<ConnectionSlot>,
 }
 
@@ -204,7 +204,8 @@ impl GrpcSession {
         answer.frame
     }
 
-    /// Clients rely on the order of these checks: whether the client is registered must be checked first.
+    /// Routes a request. Clients rely on the order of the checks: whether the client is registered must be
+    /// checked first.
     async fn route(
         self: &Arc<Self>,
         row: Option<&'static dispatch::HandlerEntry>,
@@ -446,7 +447,7 @@ impl ConnectionHandler for GrpcSession {
             self.gateway.on_stream_ending(&client);
             client.pushes.fail_all_pending();
         }
-        // This includes a client that is registering at this moment and one that never will.
+        // The stream is also ended for a client that is still registering or never registers.
         let queue = self.queue_slot().clone();
         if let Some(queue) = queue {
             queue.end();

@@ -334,7 +334,7 @@ fn permissions(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// GET `/permission`: whether a role has exactly this permission. The format is that of v3 also in v1.
+/// GET `/permission`: whether a role has exactly this permission. API v1 also uses the v3 format.
 fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let (role, resource) = (params.required("role")?, params.required("resource")?);

@@ -4,7 +4,8 @@ use super::routes::{Access, Call, RequiredData, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
 
-/// Parameters with which `/v1/cs/configs` acts on the configs that this node finds, instead of on one named config.
+/// Parameters that turn a `/v1/cs/configs` request into a bulk operation, which depends on this node's local
+/// state.
 const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.

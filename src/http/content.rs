@@ -1,4 +1,4 @@
-//! The body of a response, either complete or streamed in parts as it is produced.
+//! The body of a response, either complete or streamed in chunks as it is produced.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -14,14 +14,14 @@ use tokio::sync::{mpsc, oneshot};
 use crate::service::clients::expensive::ExpensiveReadPermit;
 use engine::error::{Error, Result};
 
-/// Size of a part, in bytes.
+/// Size of each chunk of a streamed body, in bytes.
 const PART_BYTES: usize = 64 << 10;
 
-/// Maximum number of parts waiting for the client. Beyond it the writer blocks.
+/// Maximum number of chunks queued for the client. When the queue is full, the writer blocks.
 const PARTS_MAX: usize = 4;
 
-/// Bodies up to this size are buffered and sent with their length. Longer ones are streamed in parts, so that the
-/// memory use of a response does not depend on the size of a list.
+/// Bodies up to this size are buffered and sent with their length. Longer ones are streamed in chunks, so
+/// that the memory use of a response does not depend on the size of a list.
 const BUFFERED_BYTES_MAX: usize = 1 << 20;
 
 /// A response body.
@@ -29,7 +29,7 @@ const BUFFERED_BYTES_MAX: usize = 1 << 20;
 pub(super) enum Content {
     /// A complete body.
     Whole(Full<Bytes>),
-    /// A complete body in several buffers, of which a large one is shared with other responses.
+    /// A complete body in several buffers. The large buffer is shared with other responses.
     Pieces(VecDeque<Bytes>),
     /// A streamed body. If there is an error, or the writer is dropped before the end, the connection is closed, so a
     /// client cannot mistake a truncated response for a complete one.
@@ -50,7 +50,7 @@ impl AsRef<[u8]> for CountedBytes {
     }
 }
 
-/// Message of a [`PartWriter`].
+/// A message from a [`PartWriter`] to the response body.
 #[derive(Debug)]
 pub(super) enum Part {
     Bytes(Bytes),
@@ -58,7 +58,7 @@ pub(super) enum Part {
 }
 
 impl Content {
-    /// A body in parts and its writer. The writer blocks, so it must be used on a thread where that is allowed.
+    /// Creates a streamed body and its writer. The writer must be used on a blocking thread.
     fn parts() -> (PartWriter, Content) {
         let (parts, receiver) = mpsc::channel(PARTS_MAX);
         let writer = PartWriter {
@@ -68,7 +68,7 @@ impl Content {
         (writer, Content::Parts(receiver))
     }
 
-    /// A body that `write` produces on a blocking thread while the first parts are being sent.
+    /// A body that `write` produces on a blocking thread while the first chunks are being sent.
     pub(super) fn from_writer(
         write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static,
     ) -> Content {
@@ -85,7 +85,8 @@ impl Content {
 #[derive(Debug)]
 pub(super) struct AdaptiveBodyWriter {
     gathered: BytesMut,
-    /// Receives the body, or an error that occurred before its first part. `None` once streaming has started.
+    /// Receives the body, or an error that occurred before its first chunk. `None` once streaming has
+    /// started.
     content: Option<oneshot::Sender<Result<Content>>>,
     parts: Option<PartWriter>,
 }
@@ -110,7 +111,7 @@ impl AdaptiveBodyWriter {
         serde_json::to_writer(self, value).map_err(|error| Error::Internal(error.to_string()))
     }
 
-    /// Ends the body. An error becomes the response, or closes the connection if parts were already sent.
+    /// Ends the body. An error becomes the response, or closes the connection if chunks were already sent.
     pub(super) fn end(mut self, made: Result<()>) {
         if let Some(parts) = self.parts {
             return parts.end(made.map_err(io::Error::other));
@@ -201,7 +202,7 @@ impl Body for Content {
     }
 }
 
-/// Writes a body in parts. Blocks while the client is reading too slowly.
+/// Streams a response body in chunks. Blocks while the client is reading too slowly.
 #[derive(Debug)]
 pub(super) struct PartWriter {
     parts: mpsc::Sender<io::Result<Part>>,

@@ -50,8 +50,8 @@ fn is_cross_site(request: &Request) -> bool {
     if let Some(site) = request.header("sec-fetch-site") {
         return !matches!(site, "same-origin" | "none");
     }
-    // Browsers send that header only to HTTPS and loopback. Behind a proxy that replaces `Host`, the console is recognized by
-    // its own header, which other sites cannot set.
+    // Browsers send `Sec-Fetch-Site` only to HTTPS and loopback. Behind a proxy that replaces `Host`, the
+    // console is recognized by its own header, which other sites cannot set.
     let Some(origin) = request
         .header("origin")
         .filter(|_| request.header(CONSOLE_HEADER).is_none())

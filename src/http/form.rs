@@ -114,7 +114,7 @@ impl<'a> Params<'a> {
         Ok(params)
     }
 
-    /// The same parameters for a route of this version.
+    /// Sets the API version, which determines the parameter names for namespace and group.
     pub(super) fn of(self, version: ApiVersion) -> Params<'a> {
         Params { version, ..self }
     }
@@ -152,7 +152,7 @@ impl<'a> Params<'a> {
         text.map(|text| number(text, kind)).transpose()
     }
 
-    /// The values of the first of these names that is present, for a list: `ids=1,2&ids=3` is `1,2,3`.
+    /// Joins all values of the first of these parameters that is present: `ids=1,2&ids=3` yields `1,2,3`.
     pub(super) fn list(&self, names: &[&str]) -> Option<Cow<'_, str>> {
         names.iter().find_map(|name| {
             #[cfg(feature = "openapi")]

@@ -342,7 +342,7 @@ impl Call<'_> {
         CallerPermissions::new(&self.services.access, self.caller())
     }
 
-    /// The client, for the service layer.
+    /// The caller's identity, in the form that the service layer uses.
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
         let area = area(self.route).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Namespaces.
+//! HTTP routes for managing namespaces.
 
 mod counts;
 mod v1;

@@ -39,24 +39,25 @@ pub struct Operation {
 /// A parameter in the query or the form body.
 #[derive(Debug)]
 pub struct Parameter {
-    /// Its name.
+    /// Name of the parameter.
     pub name: &'static str,
-    /// Whether a request must have it.
+    /// Whether the parameter is required.
     pub presence: Presence,
-    /// Its type.
+    /// Schema of the parameter's value.
     pub schema: SchemaFn,
-    /// Its meaning.
+    /// Description of the parameter in the OpenAPI document.
     pub description: &'static str,
 }
 
 /// Whether a request must have a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// A request without it is rejected.
+    /// Requests without the parameter are rejected.
     Required,
-    /// It has a default, or only some requests need it.
+    /// The parameter has a default, or only some requests need it.
     Optional,
-    /// The handler reads it, but the document omits it: an alias, or a parameter without an effect on this route.
+    /// The handler reads the parameter, but the OpenAPI document omits it: an alias, or a parameter without
+    /// an effect on this route.
     Hidden,
     /// An optional file in a multipart form.
     Upload,
@@ -67,7 +68,7 @@ pub enum Presence {
 pub enum Response {
     /// A JSON document.
     Json(SchemaFn),
-    /// One JSON value on each line.
+    /// JSON Lines: one JSON value per line.
     JsonLines(SchemaFn),
     /// Content of this media type.
     Media(&'static str),
@@ -85,17 +86,17 @@ pub fn error_schema(generator: &mut SchemaGenerator) -> Schema {
     CodedJson::<String, Option<String>>::json_schema(generator)
 }
 
-/// A value in the envelope of API v3.
+/// Describes a JSON response in the API v3 envelope.
 pub(super) const fn data<T: JsonSchema>() -> Response {
     Response::Json(CodedJson::<String, T>::json_schema)
 }
 
-/// A value without an envelope.
+/// Describes a JSON response without an envelope.
 pub(super) const fn json<T: JsonSchema>() -> Response {
     Response::Json(SchemaGenerator::subschema_for::<T>)
 }
 
-/// One value on each line.
+/// Describes a JSON Lines response.
 pub(super) const fn json_lines<T: JsonSchema>() -> Response {
     Response::JsonLines(SchemaGenerator::subschema_for::<T>)
 }
@@ -132,7 +133,7 @@ pub(super) fn record_parameters(mut call: Call<'_>) -> Call<'_> {
     call
 }
 
-/// Defines parameters, one on each line: presence, name, type and description.
+/// Defines parameters, one per line: presence, name, type and description.
 macro_rules! parameters {
     ($($presence:ident $name:literal: $type:ty, $description:literal;)*) => {
         &[$($crate::http::openapi::Parameter {
@@ -169,10 +170,10 @@ pub(super) use operations;
 #[rustfmt::skip]
 pub(super) const PAGE: &[Parameter] = parameters! {
     Optional "pageNo": u32, "Page number, starting at 1.";
-    Optional "pageSize": u32, "Number of items in a page. The default is 100.";
+    Optional "pageSize": u32, "Number of items per page. The default is 100.";
 };
 
-/// A namespace that is parsed as part of the name of a config.
+/// The namespace parameter, for routes that parse it as part of a config name.
 #[rustfmt::skip]
 pub(super) const NAMESPACE: &[Parameter] = parameters! {
     Optional "namespaceId": String, "The namespace. The default is `public`.";

@@ -8,7 +8,7 @@ use crate::service::naming::lists::ListRange;
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 
-/// Default page of a list.
+/// Default page number and page size.
 pub(super) const DEFAULT_PAGE: PageRequest = PageRequest { number: 1, size: 100 };
 
 /// `pageNo` and `pageSize` in API v1 and v2. If there is no default, both are required.

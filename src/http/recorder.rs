@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 /// Method and path of a route.
 type RouteKey = (&'static str, &'static str);
 
-/// The names for each route. They are literals in the handlers, which bounds the map.
+/// The parameter names recorded per route. The map is bounded, because the names are string literals.
 static NAMES: Mutex<BTreeMap<RouteKey, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
 
-/// Records names for one route. The default records nothing.
+/// Records the parameter names that one route reads. The default recorder does nothing.
 #[derive(Debug, Default)]
 pub(super) struct Recorder(Option<RouteKey>);
 

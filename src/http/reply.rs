@@ -65,12 +65,12 @@ pub(super) fn json_with_status(
     }
 }
 
-/// A result with an explicit code, for errors that have a different code elsewhere or none.
+/// A response with an explicit Nacos result code, for errors whose usual code differs or is undefined.
 pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, data: impl Serialize) -> Reply {
     json_with_status(status, JSON, &CodedJson { code, message, data })
 }
 
-/// Status 200 with one JSON value on each line, sent while `write` runs.
+/// Status 200 with a JSON Lines body, which is streamed while `write` runs.
 pub(super) fn json_lines(write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static) -> Reply {
     with_content(JSON_LINES, Content::from_writer(write))
 }

@@ -87,7 +87,7 @@ impl Request {
         let path = self.uri.path();
         let path = path.strip_suffix('/').unwrap_or(path);
         let segment = path.rsplit('/').nth(from_behind).unwrap_or_default();
-        // Only in forms does a plus stand for a space.
+        // A `+` means a space only in forms, not in paths.
         let decoded = form::decode(segment.replace('+', "%2B").as_bytes()).map(std::borrow::Cow::into_owned);
         decoded.map_err(|broken| Error::Invalid(broken.to_string()))
     }

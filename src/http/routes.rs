@@ -15,10 +15,10 @@ use crate::service::base::caller::Authorization;
 use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
 use engine::error::Result;
 
-/// A route.
+/// An entry in the HTTP routing table.
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
-    /// Method.
+    /// HTTP method of the route.
     pub verb: Verb,
     /// Path, without the prefix `/nacos`.
     pub path: &'static str,
@@ -130,8 +130,8 @@ pub enum Access {
     OwnPassword,
 }
 
-/// A request as passed to a handler. `names` has its methods for the names in the request, `guard` those for
-/// permissions.
+/// A request as passed to a handler. The `names` module adds methods that parse resource names, and `guard`
+/// adds permission checks.
 pub(super) struct Call<'a> {
     /// The service layer.
     pub(super) services: &'a Arc<Services>,
@@ -192,7 +192,7 @@ impl Call<'_> {
         Ok(HandlerOutput::Ready(self.route.dialect.success_reply(value)))
     }
 
-    /// Waits for a change and then responds like [`Call::done`].
+    /// Waits for a change and then responds like [`Call::reply_success`].
     pub(super) fn await_and_reply_success(
         &self,
         change: impl Future<Output = Result<()>> + Send + 'static,
@@ -214,7 +214,7 @@ impl Call<'_> {
 /// A handler parses the parameters, calls the service layer and renders the response.
 pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
-/// Defines routes, one on each line: method, path, required permission, required data, API version, and handler.
+/// Defines routes, one per line: method, path, required permission, required data, API version, and handler.
 macro_rules! rows {
     ($($verb:ident $path:literal $access:ident $needs:ident $dialect:ident $handler:path;)*) => {
         &[$($crate::http::routes::Route {

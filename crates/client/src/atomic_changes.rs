@@ -8,7 +8,7 @@ use super::configs::{Condition, NewConfig};
 use super::transport::ApiRequest;
 use super::{Client, HttpResponse, Result};
 
-/// A change of one config.
+/// One publish or delete operation in an atomic batch.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigChange<'a> {
     /// Group of the config.

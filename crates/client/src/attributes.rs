@@ -21,9 +21,9 @@ use domain::model::ConfigType;
 pub struct Attributes {
     /// Name of the config type.
     pub kind: String,
-    /// Description.
+    /// Free-text description of the config.
     pub description: String,
-    /// Application.
+    /// Name of the application that owns the config.
     pub app: String,
     /// Tags, separated by commas.
     pub tags: String,

@@ -15,7 +15,7 @@ use domain::model::Md5;
 /// An MD5 that matches no content. Servers compare it only if the config exists.
 const UNMATCHABLE_MD5: &str = "00000000000000000000000000000000";
 
-/// A config.
+/// A config as read from a server: content, MD5 and attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
@@ -226,7 +226,7 @@ impl Client {
     }
 }
 
-/// Some routes return `false` instead of an error.
+/// Converts a `false` response, which some routes return on failure, into an error.
 pub(super) fn require_true(answer: &Value, otherwise: &str) -> Result<()> {
     if *answer == Value::Bool(false) {
         return Err(ClientError::Refused(otherwise.to_owned()));
@@ -257,7 +257,7 @@ pub(super) fn parse_config(found: &Value) -> Config {
     }
 }
 
-/// r-nacos always responds with the bare content and its MD5.
+/// Whether the response is only the raw content with its MD5, as r-nacos always sends it.
 fn is_raw_content_response(answer: &HttpResponse) -> bool {
     answer.headers.contains_key("content-md5")
 }

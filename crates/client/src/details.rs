@@ -72,7 +72,8 @@ impl Client {
                 Ok(Some(row)) => return Ok(parse_gray_version(&row).into_iter().collect()),
                 Ok(None) => break,
                 Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
-                // Not every version of API v3 has both routes, and Nacos requires a name for the first.
+                // Not every version of API v3 has both routes, and Nacos requires a name for the gray version
+                // route.
                 Err(ClientError::Refused(text))
                     if path.ends_with("/gray") || text.contains("does not support this operation") =>
                 {

@@ -65,7 +65,7 @@ impl Client {
                 return Ok(config);
             }
             if served.is_beta {
-                return Err(withheld(&"SDKs on this host receive its beta version"));
+                return Err(withheld(&"SDKs on this host receive the beta version of the config"));
             }
             tokio::time::sleep(CIPHERTEXT_RETRY_DELAY).await;
         }
@@ -153,7 +153,7 @@ impl Client {
     }
 }
 
-/// Nacos 2 uses an empty ID for the default namespace.
+/// Converts a namespace ID to a Nacos 2 tenant, which is empty for the default namespace.
 fn tenant<'a>((namespace, ..): Key<'a>) -> &'a str {
     if namespace == "public" { "" } else { namespace }
 }

@@ -18,8 +18,8 @@ const SERVER_MESSAGE_CHARS_MAX: usize = 10_000;
 /// Size of the largest form that Nacos reads with its default settings, in bytes.
 pub(super) const NACOS_FORM_BYTES_MAX: usize = 2 << 20;
 
-/// The error for a request with these parameters. Tomcat drops an oversized form, and Nacos then reports a missing
-/// parameter.
+/// Replaces the misleading error that an oversized form causes. Tomcat drops an oversized form, and Nacos
+/// then reports a missing parameter.
 pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]) -> ClientError {
     let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     match error {
@@ -36,7 +36,7 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
 /// The reason for a failed login.
 pub(super) fn login_failure_reason(answer: &HttpResponse) -> String {
     match error_from_response(answer).to_string() {
-        // Nacos also returns this for a wrong password.
+        // Nacos also returns these messages for a wrong password.
         why if why == "user not found!" || why == "unknown user!" => "wrong user name or password".to_owned(),
         why => why,
     }
@@ -47,7 +47,7 @@ pub(super) fn error_from_response(answer: &HttpResponse) -> ClientError {
     let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
     let reported = match first_field_as_string(&body, &["message"]) {
         message if message == "No message available" => String::new(),
-        // In this case, Spring's error page contains only the status.
+        // Spring's error page may have no message, only the status.
         message if message.is_empty() && body.get("timestamp").is_some() => String::new(),
         message if message.is_empty() => answer.body_text(),
         message => message,
@@ -70,7 +70,7 @@ fn error_from_message(answer: &HttpResponse, code: Option<i64>, reported: &str) 
     let status = answer.status.as_u16();
     let why = match readable_message(reported) {
         why if !why.is_empty() => why,
-        // Nacos 3 rejects roles and permissions this way.
+        // Nacos 3 rejects role and permission requests with a successful HTTP status.
         _ if answer.status.is_success() => {
             "the server rejected the request without giving a reason".to_owned()
         }

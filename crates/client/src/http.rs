@@ -41,7 +41,7 @@ pub enum HttpError {
     /// A TLS file is unreadable or invalid.
     #[error("{}: {why}", path.display())]
     File {
-        /// The file.
+        /// Path of the certificate or key file.
         path: PathBuf,
         /// The reason why the file cannot be used.
         why: String,
@@ -136,7 +136,7 @@ impl fmt::Debug for AddressRule {
 /// How to reach a server.
 #[derive(Clone, Debug)]
 pub struct Route {
-    /// The server.
+    /// URL of the server.
     pub url: Url,
     /// Trusted CA certificates and the client certificate; unused for `http` URLs. `None` uses the system trust store.
     pub tls: Option<Tls>,

@@ -83,7 +83,7 @@ impl Client {
         self.collect_namespaces_from_service_names(ids).await
     }
 
-    /// Nacos accepts `*` as the namespace of a search.
+    /// Finds the namespaces that contain configs. Nacos accepts `*` as the namespace of a search.
     async fn collect_config_namespaces(
         &mut self,
         created: &[Namespace],
@@ -161,7 +161,8 @@ impl Client {
         Ok(metrics.and_then(|metrics| metrics.get("serviceCount")?.as_u64()) == Some(known))
     }
 
-    /// Without a namespace, this route lists the services of all namespaces.
+    /// Finds the namespaces that contain services, through a route that lists service names across
+    /// namespaces.
     async fn collect_namespaces_from_service_names(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
         let answer = self
             .request_v1_json(Method::GET, "/v1/ns/service/names", &[])

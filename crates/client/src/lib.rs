@@ -216,7 +216,7 @@ impl Client {
         params: &[(&str, &str)],
         file: &[u8],
     ) -> Result<Value> {
-        // A zip file contains this line only by chance, in which case the server rejects the form.
+        // If the zip file happens to contain this boundary, the server rejects the form.
         const BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
         let head = format!(
             "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"file.zip\"\r\nContent-Type: \

@@ -61,7 +61,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Checks a config.
+    /// Checks a config against the server's limits.
     ///
     /// # Errors
     /// The reason why the server would reject the config.

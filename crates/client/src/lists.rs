@@ -76,7 +76,7 @@ fn md5_hex(text: &str) -> Option<Md5Hex> {
     Md5::from_hex(text).map(|md5| md5.hex())
 }
 
-/// Servers match a pattern without `*` against the entire name.
+/// Builds a substring search pattern. Servers match a pattern without `*` against the entire name.
 fn substring_pattern(text: &str) -> String {
     if text.is_empty() || text.contains('*') {
         return text.to_owned();

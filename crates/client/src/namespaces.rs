@@ -1,4 +1,4 @@
-//! Namespaces.
+//! Lists, creates, updates and deletes namespaces.
 
 use http::Method;
 use serde::Serialize;
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::configs::require_true;
 use super::{Client, Result, first_field_as_string};
 
-/// A namespace.
+/// An entry in a server's namespace list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {

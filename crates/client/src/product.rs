@@ -2,7 +2,7 @@
 
 use super::{Client, Result};
 
-/// A kind of registry.
+/// The server product that the client is connected to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Product {
     /// Nacos 1.
@@ -10,9 +10,9 @@ pub enum Product {
     /// Nacos 2 or later.
     #[default]
     Nacos,
-    /// r-nacos.
+    /// The original r-nacos server.
     RNacos,
-    /// rnacos.
+    /// This project's server, rnacos.
     Own,
 }
 

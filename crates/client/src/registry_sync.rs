@@ -554,7 +554,7 @@ impl Client {
         if !found.is_empty() {
             return Ok(found);
         }
-        // r-nacos supports only this form. Nacos rejects it or finds no subscribers.
+        // r-nacos supports only this form of the request. Nacos rejects it or finds no subscribers.
         match self.request_v1_json(Method::GET, path, &apart).await {
             Ok(found) => Ok(parse_subscribers(&found)),
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => Err(error),

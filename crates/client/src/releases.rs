@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::atomic_changes::is_route_unsupported;
 use super::{Client, ClientError, ConfigChange, Result};
 
-/// How a release is applied. The default is immediately.
+/// How a release is applied. By default, it takes effect immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReleaseOptions {
     /// Whether the release is submitted for review.
@@ -18,7 +18,7 @@ pub struct ReleaseOptions {
     pub emergency: String,
     /// Whether the server only reports the result without applying the release.
     pub is_dry_run: bool,
-    /// ID of the release that this one continues.
+    /// ID of an earlier release to which these changes are added.
     pub part_of: Option<u64>,
 }
 
@@ -75,7 +75,7 @@ pub struct ReleaseResult {
     /// Number of the proposal that was created for the release.
     #[serde(alias = "id")]
     pub proposal: Option<u64>,
-    /// Numbers of additional proposals. Each prompt and skill needs its own.
+    /// Numbers of additional proposals. Each prompt and skill needs its own proposal.
     pub more_proposals: Vec<u64>,
     /// Non-fatal syntax errors, and problems that block the proposal.
     pub warnings: Vec<String>,

@@ -15,7 +15,7 @@ pub struct ServiceSettings {
     pub ephemeral: Option<bool>,
     /// Protection threshold.
     pub protect_threshold: f64,
-    /// Metadata.
+    /// Key-value metadata of the service.
     pub metadata: BTreeMap<String, String>,
     /// The selector as JSON; empty for none.
     pub selector: String,
@@ -32,11 +32,11 @@ pub struct ServiceSettings {
 pub struct ClusterSettings {
     /// The health checker as JSON.
     pub checker: String,
-    /// Port for health checks, unless that of the instance is used.
+    /// Port for health checks; ignored if `use_instance_port` is set.
     pub check_port: u16,
     /// Whether health checks use the port of the instance.
     pub use_instance_port: bool,
-    /// Metadata.
+    /// Key-value metadata of the cluster.
     pub metadata: BTreeMap<String, String>,
 }
 

@@ -15,7 +15,7 @@ const INSTANCES_PER_REQUEST: usize = 500;
 /// Number of rows per page.
 const SERVICE_LIST_PAGE_SIZE: &str = "500";
 
-/// A service in a list.
+/// An entry in a server's service list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Service {

@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::{ClientError, Result, error_responses};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 
-/// Age from which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU time.
+/// Age after which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU
+/// time.
 const TOKEN_ASSUMED_EXPIRY_AGE: Duration = Duration::from_mins(1);
 
 /// The token that servers with authentication disabled return for invalid credentials.
@@ -25,7 +26,7 @@ pub enum Credentials {
     None,
     /// Username and passwords. The passwords are tried in order.
     Password(String, Vec<String>),
-    /// A token.
+    /// An access token or API token.
     Token(String),
     /// No credentials at first. If a request is rejected, the function obtains a token through the data directory of a
     /// node on this machine.
@@ -59,7 +60,7 @@ impl ReadConsistency {
     }
 }
 
-/// A request.
+/// A request to the Nacos HTTP API.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ApiRequest<'a> {
     pub(super) verb: &'a Method,

@@ -42,9 +42,9 @@ const QUEUED_MESSAGES_MAX: usize = 16;
 /// Purpose of a connection. Nacos accepts subscriptions only on a naming connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionModule {
-    /// Configs.
+    /// The connection listens to configs.
     Config,
-    /// Services.
+    /// The connection subscribes to services.
     Naming,
 }
 
@@ -75,7 +75,7 @@ pub struct ConfigName {
     pub data_id: String,
 }
 
-/// A registered connection.
+/// A gRPC connection that the server has registered and pushes notifications on.
 pub struct WatchConnection {
     asker: RequestSender,
     answers: mpsc::Sender<Bytes>,

@@ -80,7 +80,7 @@ impl ImportFilter {
 /// Items that are written together, and their names for the report.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Batch {
-    /// The items.
+    /// The items to write with one request.
     pub items: Vec<Item>,
     labels: Vec<String>,
 }

@@ -40,7 +40,7 @@ pub enum Item {
     Resource(Box<ExportedAiVersion>),
 }
 
-/// A namespace.
+/// A namespace to import or export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -64,7 +64,7 @@ pub struct Namespace {
 pub struct Name {
     /// ID of the namespace; empty for the default one.
     pub namespace: String,
-    /// Group.
+    /// Group of the config or service.
     pub group: String,
     /// Data ID, or name of the service.
     pub name: String,
@@ -110,7 +110,7 @@ pub fn default_as_public(namespace: &str) -> &str {
     if namespace.is_empty() { "public" } else { namespace }
 }
 
-/// A config.
+/// A config to import or export, with its attributes and history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -234,12 +234,12 @@ pub enum Operation {
     Delete,
 }
 
-/// A user.
+/// A user account to import or export.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct User {
-    /// Name.
+    /// Login name of the user.
     pub user: String,
     /// bcrypt hash of the password; empty if the source does not provide it.
     pub password: String,
@@ -256,9 +256,9 @@ impl std::fmt::Debug for User {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Role {
-    /// The role.
+    /// Name of the role.
     pub role: String,
-    /// The user.
+    /// Name of the user who has the role.
     pub user: String,
 }
 
@@ -267,7 +267,7 @@ pub struct Role {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Permission {
-    /// The role.
+    /// Name of the role that has the permission.
     pub role: String,
     /// `namespace:group:type/name`, with `*` as a wildcard.
     pub resource: String,
@@ -289,7 +289,7 @@ pub struct Service {
     /// Ratio of healthy instances at or below which all are reported as healthy.
     #[serde(default)]
     pub protect_threshold: f64,
-    /// Metadata.
+    /// Key-value metadata of the service.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
     /// The selector as JSON; empty for none.
@@ -324,9 +324,9 @@ pub struct Instance {
     pub name: Name,
     /// Cluster within the service.
     pub cluster: String,
-    /// Address.
+    /// IP address or host name of the instance.
     pub ip: String,
-    /// Port.
+    /// Port of the instance.
     pub port: u16,
     /// Load-balancing weight.
     pub weight: f64,
@@ -335,7 +335,7 @@ pub struct Instance {
     /// Whether the instance is healthy.
     #[serde(default)]
     pub healthy: bool,
-    /// Metadata.
+    /// Key-value metadata of the instance.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
 }

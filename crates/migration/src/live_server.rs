@@ -60,7 +60,8 @@ pub async fn read(
     reader.report_unreadable(&about).await
 }
 
-/// Reads the data that an rnacos backup does not yield: service settings, persistent instances, prompts and skills.
+/// Reads the data that an rnacos backup does not provide: service settings, persistent instances, prompts and
+/// skills.
 ///
 /// # Errors
 /// As [`read`].
@@ -158,7 +159,7 @@ impl Reader<'_> {
         Ok(ids)
     }
 
-    /// Prompts and skills with all their versions. Nacos has them since 3.2, and r-nacos has none.
+    /// Reads prompts and skills with all their versions. Nacos has them since 3.2, and r-nacos has none.
     async fn resources(&mut self, namespace: &str) -> Result<()> {
         if self.kind == Kind::RNacos {
             return Ok(());
@@ -215,7 +216,7 @@ impl Reader<'_> {
                 Ok(rows) => rows,
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(ClientError::NotAllowed(_)) => {
-                    let why = "only administrators of the source can read them; log in as an administrator";
+                    let why = "only administrators can read accounts; log in to the source as an administrator";
                     return self
                         .emit(SkippedItem::skip_event("users, roles and permissions", why))
                         .await;
@@ -310,7 +311,7 @@ impl Reader<'_> {
             self.emit(SkippedItem::skip_event(*what, *why)).await?;
         }
         if about.major_minor_version() >= (3, 0) {
-            let what = "config attributes use, effect and schema";
+            let what = "config attributes `use`, `effect` and `schema`";
             self.emit(SkippedItem::skip_event(
                 what,
                 "not available through the source's API",
@@ -321,7 +322,7 @@ impl Reader<'_> {
     }
 }
 
-/// Nacos 1 does not report its database type.
+/// Whether the source may use MySQL. Nacos 1 does not report its database type.
 fn may_have_mysql(about: &ServerInfo) -> bool {
     ["", "mysql", "mariadb"].contains(&about.database.as_str())
 }

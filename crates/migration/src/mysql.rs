@@ -76,7 +76,7 @@ pub async fn read(
     reader
         .emit(SkippedItem::skip_event(
             "services",
-            "Nacos does not store them in its database; import them from the Nacos URL",
+            "Nacos does not store services in its database; import them from the Nacos URL",
         ))
         .await?;
     // The result of disconnecting does not matter.

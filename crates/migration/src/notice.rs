@@ -12,7 +12,7 @@ const NAMES_MAX: usize = 1_000;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum Topic {
-    /// Applications log in at the source.
+    /// The source requires applications to authenticate.
     Logins,
     /// The source checks the health of a service's persistent instances.
     HealthChecks,
@@ -106,11 +106,11 @@ impl Topic {
     }
 }
 
-/// A topic with the affected items.
+/// A migration notice, with the items that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct Notice {
-    /// The topic.
+    /// The subject of the notice.
     pub topic: Topic,
     /// See [`Topic::explanation`].
     pub text: &'static str,

@@ -114,7 +114,7 @@ pub struct ReportJson<'a> {
     details: Option<ReportDetailsJson<'a>>,
 }
 
-/// The parts of a report that name items.
+/// The per-item details of an import report.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

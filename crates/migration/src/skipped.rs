@@ -11,8 +11,9 @@ use domain::kinds::{CopyOperation, StoredKind};
 /// The rnacos route that counts the contents of a namespace.
 const NAMESPACE_COUNTS_ROUTE: &str = "/v3/console/rnacos/namespaces/holdings";
 
-/// The kinds of data in a source namespace that the copy operation skips. `more` are kinds that it would copy to
-/// another target, each with the reason. If the source provides no counts, the kinds are listed without a number.
+/// The kinds of data in a source namespace that the copy operation skips. `more` lists kinds that are skipped
+/// only for this target, each with the reason. If the source provides no counts, the kinds are listed without
+/// a number.
 ///
 /// # Errors
 /// The source does not respond.
@@ -31,7 +32,7 @@ pub async fn skipped_namespace_data(
         .filter(|(kind, _)| *kind != StoredKind::Namespace);
     let Some(counts) = counts else {
         let names: Vec<_> = named.map(|(kind, _)| kind.name()).collect();
-        let why = "the source does not report whether any exist".to_owned();
+        let why = "the source does not report whether it has data of these types".to_owned();
         return Ok(vec![skipped_item(
             format!("{} in {namespace}", names.join(", ")),
             why,
@@ -69,7 +70,7 @@ pub fn skipped_cluster_data(copier: CopyOperation) -> SkippedItem {
     let names: Vec<_> = copier.skipped_cluster_kinds().map(StoredKind::name).collect();
     skipped_item(
         names.join(", "),
-        "these are specific to each cluster; configure them again in the target".to_owned(),
+        "cluster-specific settings are not copied; configure them again in the target".to_owned(),
     )
 }
 

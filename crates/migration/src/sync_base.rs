@@ -53,8 +53,8 @@ fn instance_sync_key(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey
     SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
-/// Previous IDs of an import source in a sync base (the state at the last sync), such as the ID of its database. `md5s`
-/// are the MD5s of all its configs.
+/// IDs under which an import source may have been recorded in the sync base (the state at the last sync),
+/// such as its database ID. `md5s` are the MD5s of all its configs.
 pub fn previous_source_ids(base: &[SyncBaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
@@ -210,7 +210,7 @@ impl Row {
             .iter()
             .any(|text| text.contains('\0') || text.len() > NAME_BYTES_MAX)
         {
-            return Err("a name is too long or contains a null character");
+            return Err("a name in the entry is too long or contains a null character");
         }
         let registry = RegistryId::from_hex(&self.registry).ok_or("the registry ID is invalid")?;
         let Some([theirs, ours]) = &self.md5s else {

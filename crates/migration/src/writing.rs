@@ -182,7 +182,7 @@ pub async fn add_permission(client: &mut Client, it: &Permission) -> Result<()> 
     .await
 }
 
-/// The paths of one request in both APIs.
+/// The API v3 and v1 paths of a request.
 struct Paths {
     v3: &'static str,
     v1: &'static str,

@@ -22,7 +22,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the server. The name in the specification takes precedence.
         name: Text<'a> = "mcpName",
-        /// The server.
+        /// Specification of the MCP server.
         server: Json<'a> = "serverSpecification",
         /// Tools of the server.
         tools: Json<'a> = "toolSpecification",
@@ -42,7 +42,7 @@ requests! { "ai";
         name: Text<'a> = "mcpName",
         /// Host name or IP address.
         address: Text<'a> = "address",
-        /// Port.
+        /// Port of the endpoint.
         port: i32 = "port",
         /// The version that the address serves; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
@@ -68,7 +68,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the agent. The name in the card takes precedence.
         name: Text<'a> = "agentName",
-        /// The card.
+        /// The A2A agent card to publish.
         card: Json<'a> = "agentCard",
         /// `URL` or `SERVICE`.
         registration_type: Option<Text<'a>> = "registrationType",
@@ -116,7 +116,7 @@ requests! { "ai";
 responses! {
     /// Response to [`QueryMcpServerRequest`].
     QueryMcpServerResponse {
-        /// The server.
+        /// Details of the MCP server.
         server: Json<'a> = "mcpServerDetailInfo",
     }
 
@@ -134,7 +134,7 @@ responses! {
 
     /// Response to [`QueryAgentCardRequest`].
     QueryAgentCardResponse {
-        /// The card.
+        /// The A2A agent card.
         card: Json<'a> = "agentCardDetailInfo",
     }
 
@@ -149,7 +149,7 @@ responses! {
 
     /// Response to [`QueryPromptRequest`].
     QueryPromptResponse {
-        /// The prompt.
+        /// The requested version of the prompt.
         prompt: Json<'a> = "promptInfo",
     }
 }

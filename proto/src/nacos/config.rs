@@ -6,7 +6,7 @@ use super::{BTreeMap, Text, TextMap};
 requests! { "config";
     /// Reads one config. Unary.
     ConfigQueryRequest {
-        /// Data ID.
+        /// Data ID of the config.
         data_id: Text<'a> = "dataId",
         /// Group. SDKs send `DEFAULT_GROUP` if the application specifies none.
         group: Text<'a> = "group",
@@ -22,11 +22,11 @@ requests! { "config";
 
     /// Stores one config. Unary.
     ConfigPublishRequest {
-        /// Data ID.
+        /// Data ID of the config.
         data_id: Text<'a> = "dataId",
-        /// Group.
+        /// Group of the config.
         group: Text<'a> = "group",
-        /// Namespace.
+        /// Namespace ID of the config.
         tenant: Text<'a> = "tenant",
         /// The content. The handler rejects empty content.
         content: Text<'a> = "content",
@@ -39,11 +39,11 @@ requests! { "config";
 
     /// Removes one config. Succeeds if the config does not exist. Unary.
     ConfigRemoveRequest {
-        /// Data ID.
+        /// Data ID of the config.
         data_id: Text<'a> = "dataId",
-        /// Group.
+        /// Group of the config.
         group: Text<'a> = "group",
-        /// Namespace.
+        /// Namespace ID of the config.
         tenant: Text<'a> = "tenant",
         /// If set, only the gray version with this tag is removed.
         tag: Option<Text<'a>> = "tag",
@@ -53,17 +53,17 @@ requests! { "config";
     ConfigBatchListenRequest {
         /// True to start listening, false to stop.
         listen: bool = "listen" or true,
-        /// The configs, with the MD5 of each that the client has.
+        /// The configs, each with the MD5 of the client's cached content.
         config_listen_contexts: Vec<ListenContext<'a>> = "configListenContexts",
     }
 
     /// Server to client: this config has changed. The client then reads it again.
     ConfigChangeNotifyRequest {
-        /// Data ID.
+        /// Data ID of the config.
         data_id: Text<'a> = "dataId",
-        /// Group.
+        /// Group of the config.
         group: Text<'a> = "group",
-        /// Namespace, written as in the listen request of this connection for this config.
+        /// Namespace ID, spelled exactly as in the client's listen request.
         tenant: Text<'a> = "tenant",
     }
 
@@ -83,7 +83,7 @@ requests! { "config";
     ConfigFuzzyWatchSyncRequest {
         /// Watched pattern.
         group_key_pattern: Text<'a> = "groupKeyPattern",
-        /// At most twenty keys.
+        /// The configs in this batch, at most 20.
         contexts: Vec<FuzzyWatchContext<'a>> = "contexts",
         /// `FUZZY_WATCH_INIT_NOTIFY` or `FUZZY_WATCH_DIFF_SYNC_NOTIFY`. After all batches are acknowledged, a message
         /// without keys and with `FINISH_FUZZY_WATCH_INIT_NOTIFY` follows.
@@ -165,9 +165,9 @@ responses! {
 object! {
     /// A config in a listen request.
     ListenContext {
-        /// Data ID.
+        /// Data ID of the config.
         data_id: Text<'a> = "dataId",
-        /// Group.
+        /// Group of the config.
         group: Text<'a> = "group",
         /// Namespace. The response must echo it exactly.
         tenant: Text<'a> = "tenant",
@@ -179,9 +179,9 @@ object! {
 object! {
     /// A config that has changed. All three fields must be present, since the Rust SDK requires the namespace.
     ConfigKey {
-        /// Group.
+        /// Group of the config.
         group: Text<'a> = "group",
-        /// Data ID.
+        /// Data ID of the config.
         data_id: Text<'a> = "dataId",
         /// Namespace, written as in the request.
         tenant: Text<'a> = "tenant",

@@ -32,7 +32,7 @@ requests! { "naming";
         group_name: Text<'a> = "groupName",
         /// `registerInstance` or `deregisterInstance`.
         kind: Text<'a> = "type",
-        /// The instance.
+        /// The instance to register or deregister.
         instance: Instance<'a> = "instance",
     }
 
@@ -227,7 +227,7 @@ object! {
     ServiceInfo {
         /// Name without the group.
         name: Text<'a> = "name",
-        /// Group.
+        /// Group of the service.
         group_name: Text<'a> = "groupName",
         /// Requested clusters, separated by commas.
         clusters: Text<'a> = "clusters",

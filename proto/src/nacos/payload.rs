@@ -31,7 +31,7 @@ pub struct Payload {
     json: Range<usize>,
 }
 
-/// The received bytes are not a valid envelope. So the error cannot be reported in a Nacos message.
+/// The received bytes are not a valid envelope, so the error cannot be reported in a Nacos message.
 #[derive(Debug, thiserror::Error)]
 pub enum PayloadError {
     /// The bytes are not protobuf, or are incomplete.
@@ -338,7 +338,7 @@ fn encode_with_type_name<M: Message>(
         let brace = buffer.pop();
         assert!(
             brace == Some(b'}') && buffer.last() != Some(&b'{'),
-            "a message is an object with fields"
+            "a message serializes to a non-empty JSON object"
         );
         for part in [b",\"", name.as_bytes(), b"\":", json.unwrap_or_default(), b"}"] {
             buffer.extend_from_slice(part);
@@ -365,7 +365,7 @@ fn encode_with_type_name<M: Message>(
     front.text(3, type_name);
     front.field(2, metadata_end - front.start);
     if framed {
-        let length = u32::try_from(json_bytes + gap - front.start).expect("far below four gigabytes");
+        let length = u32::try_from(json_bytes + gap - front.start).expect("the message length fits in u32");
         front.bytes(&length.to_be_bytes());
         front.bytes(&[0]);
     }

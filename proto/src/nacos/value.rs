@@ -17,7 +17,8 @@ use super::Text;
 /// gigabytes of structs.
 pub const LIST_ITEMS_MAX: usize = 100_000;
 
-/// Maximum number of entries in a map (metadata, labels, headers in a body), for the same reason.
+/// Maximum number of entries in a map (metadata, labels, headers in a body), which bounds the memory used for
+/// parsing.
 pub const MAP_ENTRIES_MAX: usize = 10_000;
 
 /// A value that can be read from JSON.
@@ -116,8 +117,8 @@ impl<'de: 'a, 'a> Field<'de> for Text<'a> {
 
 impl WritableField for Text<'_> {
     fn json_size(&self) -> usize {
-        // Escapes double the size of quotes and line breaks. An eighth is more than ordinary text needs for them; 2
-        // is for the quotes around the text.
+        // Adds 2 bytes for the enclosing quotes, and one eighth of the length for escapes, which is enough
+        // for typical text.
         2 + self.len() + self.len() / 8
     }
 }
@@ -210,7 +211,7 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
         }
         #[expect(
             clippy::cast_possible_truncation,
-            reason = "checked above; Java cuts the fraction, too"
+            reason = "the range is checked above; Java also truncates the fraction"
         )]
         self.visit_i64(value as i64)
     }
@@ -237,12 +238,12 @@ impl Visitor<'_> for FloatReader<'_> {
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a number")
     }
-    #[expect(clippy::cast_precision_loss, reason = "weights and rates are small")]
+    #[expect(clippy::cast_precision_loss, reason = "weights and rates fit in f64 exactly")]
     fn visit_i64<E>(self, value: i64) -> Result<(), E> {
         *self.0 = value as f64;
         Ok(())
     }
-    #[expect(clippy::cast_precision_loss, reason = "weights and rates are small")]
+    #[expect(clippy::cast_precision_loss, reason = "weights and rates fit in f64 exactly")]
     fn visit_u64<E>(self, value: u64) -> Result<(), E> {
         *self.0 = value as f64;
         Ok(())

@@ -136,7 +136,7 @@ fn pattern_visibility_filter<K: FuzzyMessages>(
     rights: &ClientPermissions<'_>,
 ) -> VisibilityFilter {
     let namespace = text.split(">>").next().unwrap_or_default();
-    // The same rule as in `guard::pattern`.
+    // The same rule as in `guard::check_pattern_access`.
     if !namespace.contains('*') {
         return rights.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
@@ -146,7 +146,8 @@ fn pattern_visibility_filter<K: FuzzyMessages>(
     }
 }
 
-/// Returns whether the client watches a config pattern, and a service pattern, for which it may read no match.
+/// Returns, for configs and for services, whether the client watches a pattern without permission to read any
+/// match.
 pub(super) fn has_forbidden_patterns(client: &Client, check: &mut PermissionCheck<'_>) -> (bool, bool) {
     (
         has_forbidden_pattern_of_kind::<ConfigKey>(client, check),

@@ -49,7 +49,7 @@ pub(super) fn on_client_connected(client: &Client, gateway: &Gateway) {
     }
 }
 
-/// Withholds services that the client may not read, and resumes pushes for those that it may.
+/// Suspends pushes of services that the client may not read, and resumes the permitted ones.
 pub(super) fn recheck_subscription_permissions(
     client: &Client,
     rights: &ClientPermissions<'_>,

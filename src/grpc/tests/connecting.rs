@@ -45,8 +45,8 @@ async fn server_abilities_are_sent_only_if_client_sent_abilities() {
     assert!(silent.next().await.is_none(), "nothing but the end");
 }
 
-/// The Rust SDK opens the stream and sends the setup_request, then a health check, then a server check. The health check may
-/// overtake the setup.
+/// The Rust SDK opens the stream and sends the setup request, then a health check, then a server check. The
+/// health check may overtake the setup.
 #[tokio::test(start_paused = true)]
 async fn early_request_waits_for_setup() {
     let port = TestGrpcPort::open();
@@ -285,8 +285,7 @@ async fn shutdown_ends_streams_and_completes_pending_requests() {
     assert!(port.network.wait_for_tasks(Duration::from_secs(20)).await);
 }
 
-/// Without special handling, such a stream would delay shutdown until the timeout, because there is no registered
-/// client whose stream could be ended.
+/// A stream without a registered client must be ended too, or it would delay shutdown until the timeout.
 #[tokio::test(start_paused = true)]
 async fn unregistered_stream_does_not_delay_shutdown() {
     let port = TestGrpcPort::open();

@@ -67,7 +67,7 @@ fn activity_filter(params: &Params<'_>) -> Result<ActivityFilter> {
     })
 }
 
-/// All matching rows, one JSON object on each line.
+/// Exports all matching audit log entries as JSON Lines.
 fn export(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = audit_filter(&call.params)?;
     let services = Arc::clone(call.services);

@@ -14,7 +14,7 @@ use crate::service::activity::{ActivityEntry, ActivityPage};
 
 #[rustfmt::skip]
 const AUDIT_FILTER: &[Parameter] = parameters! {
-    Optional "user": String, "Only entries of this user.";
+    Optional "user": String, "Filters the entries by user name.";
     Optional "action": String, "Only entries whose action contains this text.";
     Optional "target": String, "Only entries whose target contains this text.";
     Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
@@ -27,14 +27,14 @@ const ACTIVITY_FILTER: &[Parameter] = parameters! {
     Optional "namespaceId": String, "Only entries in this namespace.";
     Optional "kind": String, "Comma-separated values of `StoredKind`.";
     Optional "name": String, "Only entries about the resource with this name.";
-    Optional "release": u64, "Only entries of this release.";
+    Optional "release": u64, "Filters the entries by release ID.";
     Optional "emergency": bool, "Only emergency changes.";
 };
 
 #[rustfmt::skip]
 const CURSOR: &[Parameter] = parameters! {
     Optional "below": u64, "The value of `next` in the previous page.";
-    Optional "pageSize": u64, "Number of entries in a page. The default is 100, and the maximum is 1000.";
+    Optional "pageSize": u64, "Number of entries per page. The default is 100, and the maximum is 1000.";
 };
 
 #[rustfmt::skip]
@@ -68,7 +68,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Lists users with their login source, roles and last login.
     Get "/v3/console/rnacos/access/users" listUsers {
         Required "pageNo": u32, "Page number, starting at 1.";
-        Required "pageSize": u32, "Number of users in a page.";
+        Required "pageSize": u32, "Number of users per page.";
         Optional "username": String, "Only users whose name contains this text.";
     } => data::<PageJson<Vec<ListedUser>>>();
 
@@ -80,7 +80,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Locks or unlocks a user.
     Put "/v3/console/rnacos/access/users/lock" lockUser {
         Required "username": String, "The user.";
-        Required "locked": bool, "False unlocks the user.";
+        Required "locked": bool, "Set to `false` to unlock the user.";
     } => data::<String>();
 
     /// Lists external accounts that cannot log in because another user has the same name.
@@ -90,8 +90,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Put "/v3/console/rnacos/access/users/link" linkUser {
         Required "username": String, "The user.";
         Required "source": String, "The source of the account, from `listUnlinkedAccounts`.";
-        Required "id": String, "The ID of the account in its source.";
-        Optional "name": String, "The name of the account in its source.";
+        Required "id": String, "The ID of the account at the identity provider.";
+        Optional "name": String, "The name of the account at the identity provider.";
     } => data::<String>();
 
     /// Lists the requests that would be rejected if authentication were required.

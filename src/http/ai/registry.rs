@@ -185,7 +185,7 @@ impl ServerListFilter {
     }
 }
 
-/// One version of each server, by name.
+/// Lists one version of each MCP server, sorted by name.
 fn servers(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = namespace(&call)?;
     let (cursor, limit) = (Cursor::from_request(&call)?, limit(&call)?);

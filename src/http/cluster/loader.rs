@@ -41,7 +41,7 @@ fn success_reply(dialect: Dialect, text: &'static str) -> Reply {
     }
 }
 
-/// GET `/list_local_clients`: all clients of this node by connection ID.
+/// GET `/current`: all clients of this node by connection ID.
 fn list_local_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let mut clients = clients(call.services);
     if call.route.dialect == Dialect::V3 {
@@ -141,7 +141,7 @@ fn cluster_load(nodes: &[Node], one: impl Fn(&Node, &Load) -> Value) -> Map<Stri
         .collect()
 }
 
-/// Number of clients above which a node has too many, with the default deviation.
+/// Client count above which a node is overloaded, using the default load factor.
 fn threshold(shown: &Map<String, Value>) -> f64 {
     let average = shown.get("avg").and_then(Value::as_f64).unwrap_or_default();
     average * (1.0 + DEFAULT_LOADER_FACTOR)

@@ -165,7 +165,8 @@ fn run_raft_command(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// The membership is part of the log and cannot be changed by a file or an address server.
+/// The error for a membership change. Membership is stored in the Raft log, so a file or an address server
+/// cannot change it.
 fn membership_change_unsupported() -> Error {
     Error::Invalid(
         "cluster membership is stored in the Raft log: to change it, run `rnacos cluster` on the host of a node"

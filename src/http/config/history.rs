@@ -31,7 +31,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/cs/history/configs"  ConfigList Log V2       configs;
 };
 
-/// Default page of a list.
+/// Default page number and page size.
 const DEFAULT_PAGE: PageRequest = PageRequest { number: 1, size: 100 };
 /// Creation time of every history row, as the Java server returns it.
 pub(super) const CREATED_MS: i64 = 1_273_017_600_000;
@@ -46,7 +46,7 @@ fn list_or_get_row(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-/// A page of the rows of a config, newest first, without contents.
+/// A page of the history rows of a config, newest first, without contents.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let page = page(&call.params, Some(DEFAULT_PAGE))?.limit_size(PAGE_SIZE_MAX);
@@ -59,7 +59,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The row with the ID `nid`.
+/// Returns the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, HistoryId(number_param(&call.params, "nid")?));
     let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
@@ -72,7 +72,7 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// GET `/get_previous_row`: the newest row of a config.
+/// GET `/previous`: the newest history row of a config.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, ConfigId(number_param(&call.params, "id")?));
     let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());

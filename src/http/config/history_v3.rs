@@ -55,7 +55,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// GET: the row with the ID `nid`.
+/// GET: the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, HistoryId(number_param(&call.params, "nid")?));
     Ok(HandlerOutput::blocking(
@@ -67,8 +67,8 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
     ))
 }
 
-/// GET `/get_previous_row`: the newest row of the config with this ID. Tools also send the ID of a history row, in which case
-/// the preceding row is returned.
+/// GET `/previous`: the newest history row of the config with this ID. Tools also send the ID of a history
+/// row, in which case the preceding row is returned.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, ConfigId(number_param(&call.params, "id")?));
     Ok(HandlerOutput::blocking(call.services, move |services| {

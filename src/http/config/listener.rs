@@ -156,7 +156,8 @@ fn poll_hold_duration(timeout_ms: &str) -> Result<Duration> {
     Ok(Duration::from_millis(hold_ms))
 }
 
-/// The changed configs in the client's spelling. An empty response has no cache headers, as recorded from Nacos.
+/// Lists the changed configs, named exactly as in the request. An empty response has no cache headers, as
+/// recorded from Nacos.
 fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     if changed.is_empty() {
         return reply::reply(StatusCode::OK, Some(JSON_UTF8), "");

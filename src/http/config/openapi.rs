@@ -9,12 +9,12 @@ use domain::syntax;
 
 #[rustfmt::skip]
 const RELEASE_OPTIONS: &[Parameter] = parameters! {
-    Optional "dryRun": bool, "Like the field of the body.";
-    Optional "propose": bool, "Like the field of the body.";
-    Optional "atMs": i64, "Like the field of the body.";
-    Optional "reason": String, "Like the field of the body.";
-    Optional "emergencyReason": String, "Like the field of the body.";
-    Optional "partOf": u64, "Like the field of the body.";
+    Optional "dryRun": bool, "Alternative to `dryRun` in the request body.";
+    Optional "propose": bool, "Alternative to `propose` in the request body.";
+    Optional "atMs": i64, "Alternative to `atMs` in the request body.";
+    Optional "reason": String, "Alternative to `reason` in the request body.";
+    Optional "emergencyReason": String, "Alternative to `emergencyReason` in the request body.";
+    Optional "partOf": u64, "Alternative to `partOf` in the request body.";
 };
 
 #[rustfmt::skip]
@@ -32,7 +32,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Opens a proposal, or replaces the contents of an open one.
     Post "/v3/console/rnacos/proposals" saveProposal (SaveJson) {
-        Optional "dryRun": bool, "Like the field of the body.";
+        Optional "dryRun": bool, "Alternative to `dryRun` in the request body.";
     } => data::<SavedProposalJson>();
 
     /// Reviews, schedules, publishes or withdraws a proposal.
@@ -56,7 +56,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Sets the approval rules of a namespace. Relaxing them requires an approved proposal.
     Put "/v3/console/rnacos/approvals" setApprovalRules [NAMESPACE] {
-        Required "rules": Encoded<Vec<proposal::Rule>>, "A JSON array of rules.";
+        Required "rules": Encoded<Vec<proposal::Rule>>, "A JSON array of approval rules.";
     } => data::<bool>();
 
     /// Returns the syntax check rules of a namespace.
@@ -65,6 +65,6 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Sets the syntax check rules of a namespace.
     Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE] {
         Required "mode": syntax::Mode, "What happens to content with a syntax error.";
-        Optional "patterns": Encoded<Vec<syntax::Rule>>, "A JSON array of exceptions.";
+        Optional "patterns": Encoded<Vec<syntax::Rule>>, "A JSON array of Data ID patterns that override the mode.";
     } => data::<bool>();
 };

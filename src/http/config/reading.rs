@@ -165,7 +165,8 @@ fn gray_headers(gray: &Gray) -> HeaderMap {
     headers(&gray.attributes, gray.md5_hex, gray.last_modified)
 }
 
-/// Headers for a content. `Encrypted-Data-Key` is always present and usually empty, as recorded from Nacos.
+/// Response headers for a config. `Encrypted-Data-Key` is always present and usually empty, as recorded from
+/// Nacos.
 fn headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
     let encrypted_data_key = &attributes.encrypted_data_key;
     let mut headers = HeaderMap::with_capacity(12);

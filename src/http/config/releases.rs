@@ -42,7 +42,7 @@ pub(super) struct ReleaseJson {
     proposal: Option<u64>,
     revision: u64,
     emergency_reason: String,
-    /// ID of the release that this request continues.
+    /// ID of an earlier release to which these changes are added.
     part_of: Option<u64>,
 }
 

@@ -275,7 +275,8 @@ struct ClonedConfigJson {
     group: Option<String>,
 }
 
-/// A number or a string with a number, because some scripting languages cannot represent large integers.
+/// A config ID as a number or a numeric string, because some scripting languages cannot represent large
+/// integers.
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
 enum IdJson {

@@ -67,7 +67,7 @@ struct CallersJson {
     configs: Vec<ConfigKeyJson>,
 }
 
-/// A service that is called.
+/// A downstream service that this service calls.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct CalledServiceJson {
@@ -131,8 +131,8 @@ struct ProcessJson {
     connections: Vec<ConnectionJson>,
 }
 
-/// A page of the clients connected over gRPC to any node, grouped into processes. `part` is as for the client list.
-/// With `id`, only the process that has this connection.
+/// A page of the clients connected over gRPC to any node, grouped into processes. `part` filters by
+/// substring, as in the client list. With `id`, only the process that has this connection.
 fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
     let text = |name| {
         call.params

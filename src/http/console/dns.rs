@@ -26,7 +26,7 @@ pub(super) struct ServiceDnsJson<'a> {
     /// Why the service has no name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
     /// `taken` or `unknown`.
     reason: Option<&'static str>,
-    /// Services that compete for the name.
+    /// Other services that map to the same DNS name.
     others: Vec<ServiceKeyJson>,
 }
 

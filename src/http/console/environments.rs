@@ -115,7 +115,7 @@ pub(super) struct EnvironmentRowJson<'a> {
     is_missing: bool,
     /// Indexes of the cells that the user may not read.
     unreadable: &'a [usize],
-    /// One for each namespace, null where the config does not exist.
+    /// One cell per namespace, null where the config does not exist.
     cells: Vec<Option<EnvironmentCellJson<'a>>>,
 }
 

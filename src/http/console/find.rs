@@ -116,7 +116,7 @@ pub(super) struct FoundConfigJson<'a> {
     app_name: &'a str,
     tags: &'a [Box<str>],
     description: &'a str,
-    /// The user who changed it last.
+    /// The user who last modified the config.
     user: &'a str,
     modified_ms: i64,
     /// Number of gray versions.
@@ -340,7 +340,7 @@ pub(super) struct FoundInstanceJson<'a> {
     enabled: bool,
     weight: f64,
     ephemeral: bool,
-    /// Address of the remote registry, if the instance is a copy from there.
+    /// Address of the remote registry from which the instance was synced, if any.
     site: Option<&'a str>,
     metadata: BTreeMap<&'a str, &'a str>,
     others: usize,

@@ -188,7 +188,7 @@ fn remaining_clients(call: Call<'_>) -> Result<HandlerOutput> {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct SyncEndJson {
     done: bool,
-    /// The clients that prevent the end.
+    /// Clients that still use the remote registry, which prevents ending the sync.
     remaining: Vec<RemainingClient>,
 }
 

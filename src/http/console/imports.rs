@@ -34,7 +34,7 @@ const URL_BYTES_MAX: usize = 500;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ImportResultsJson {
-    /// One for each item, in the order of the request.
+    /// One result per item, in the order of the request.
     results: Vec<ItemImportResult>,
     /// Topics of notices that need no action on this server.
     met: Vec<Topic>,

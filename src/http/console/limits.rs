@@ -34,7 +34,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     ))
 }
 
-/// A new limit.
+/// The response after a client limit was created.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct CreatedLimitJson {

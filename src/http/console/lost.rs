@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_retained_instances;
 };
 
-/// A page of services, and the latest lost ones.
+/// A page of services, plus the services that most recently lost all their instances.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -60,7 +60,7 @@ struct LostServiceJson {
     configs: Vec<ConfigKeyJson>,
 }
 
-/// A loss of a service, which may have ended.
+/// A past or ongoing outage in which a service had no instances.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -69,7 +69,7 @@ pub(super) struct LossJson {
     lost: LostServiceJson,
     #[serde(skip_serializing_if = "Option::is_none")]
     end_ms: Option<i64>,
-    /// Whether a user ended the loss. Present together with `endMs`.
+    /// Whether a user dismissed the alert. Present only if `endMs` is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_dismissed: Option<bool>,
 }

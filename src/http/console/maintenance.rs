@@ -16,12 +16,12 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/rnacos/instances" Checked Leader   V3 set_instances_enabled;
 };
 
-/// Maximum number of instances in a request. A machine search returns at most the same number.
+/// Maximum number of instances in a request. A search by host address has the same limit.
 const INSTANCES_MAX: usize = 1_000;
 /// Maximum time for which instances can be disabled, in seconds: a month.
 const OFFLINE_SECONDS_MAX: i64 = 31 * 86_400;
 
-/// An instance as returned by the search for a machine. Other fields are ignored.
+/// An instance as returned by a search by host address. Other fields are ignored.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -60,7 +60,7 @@ const SERVICE: &[Parameter] = parameters! {
 
 #[rustfmt::skip]
 const SEARCH: &[Parameter] = parameters! {
-    Optional "namespaceId": String, "Only this namespace. The default is all namespaces.";
+    Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
     Optional "name": String, "Only names that contain this text.";
 };
 
@@ -76,13 +76,13 @@ const CLIENT_FILTER: &[Parameter] = parameters! {
 
 #[rustfmt::skip]
 const WEBHOOK: &[Parameter] = parameters! {
-    Required "number": u32, "The number of the webhook.";
+    Required "number": u32, "The ID of the webhook.";
 };
 
 #[rustfmt::skip]
 const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
-    Optional "secret": String, "The key for signatures.";
-    Optional "form": Format, "The format of messages.";
+    Optional "secret": String, "The secret used to sign webhook requests.";
+    Optional "form": Format, "The payload format of the webhook.";
     Optional "language": Language, "The language of chat messages.";
     Optional "filter": Encoded<WebhookFilter>, "A JSON object that selects the events.";
     Optional "on": bool, "Whether the webhook is enabled.";
@@ -91,42 +91,42 @@ const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
 #[rustfmt::skip]
 const SYNC: &[Parameter] = parameters! {
     Required "url": String, "Address of the remote registry.";
-    Optional "remoteUser": String, "User in the remote registry.";
-    Optional "remotePassword": String, "Password in the remote registry.";
+    Optional "remoteUser": String, "User name for the remote registry.";
+    Optional "remotePassword": String, "Password for the remote registry.";
     Optional "configs": String, "The side that wins a conflict: `theirs` (the default) or `ours`.";
     Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
     Optional "decrypt": bool, "Decrypts encrypted configs.";
     Optional "readOnly": bool, "Keeps read-only copies of the namespaces of another site.";
     Optional "takeOver": bool, "Starts even if another cluster syncs with the remote registry.";
-    Optional "ignoreBase": bool, "Ignores the stored sync base.";
-    Hidden "username": String, "The name of `remoteUser` in version 0.3.";
-    Hidden "password": String, "The name of `remotePassword` in version 0.3.";
+    Optional "ignoreBase": bool, "Ignores the state recorded at the last sync.";
+    Hidden "username": String, "Alias of `remoteUser`, for compatibility with version 0.3.";
+    Hidden "password": String, "Alias of `remotePassword`, for compatibility with version 0.3.";
 };
 
 #[rustfmt::skip]
 const IMPORT_OPTIONS: &[Parameter] = parameters! {
     Optional "policy": String, "For items that already exist: `SKIP` (the default) or `OVERWRITE`.";
     Optional "dryRun": bool, "Reports the outcome without writing.";
-    Optional "ignoreBase": bool, "Ignores the stored sync base.";
+    Optional "ignoreBase": bool, "Ignores the state recorded at the last sync.";
     Optional "reason": String, "The reason for the release.";
     Optional "emergencyReason": String, "The reason for writing without the required approvals.";
-    Optional "partOf": u64, "ID of the release that this request continues.";
+    Optional "partOf": u64, "ID of an earlier release to which these changes are added.";
     Hidden "propose": bool, "Rejected.";
     Hidden "atMs": i64, "Rejected.";
 };
 
 #[rustfmt::skip]
 pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
-    /// Returns the page of the web console, at the path of r-nacos.
+    /// Returns the web console page, at the r-nacos-compatible path.
     Get "/rnacos" getConsolePage => Response::Media("text/html");
 
-    /// Returns a script or another file of the web console, at the path of r-nacos.
+    /// Returns a static asset of the web console, at the r-nacos-compatible path.
     Get "/rnacos/assets/{key}" getConsoleAsset => Response::Media("*/*");
 
     /// Returns `success`, or status 503 with the reason, as r-nacos does.
     Get "/rnacos/health" checkHealth => Response::Media("text/plain");
 
-    /// Returns the metrics in the Prometheus text format, at the path of r-nacos.
+    /// Returns the metrics in the Prometheus text format, at the r-nacos-compatible path.
     Get "/rnacos/metrics" scrapeMetrics => Response::Media("text/plain");
 
     /// Returns the user of the session cookie, and whether a login is required.
@@ -134,7 +134,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "active": bool, "Renews the session if half of its lifetime has passed.";
     } => data::<SessionJson<'_>>();
 
-    /// Logs out of the session of the cookie.
+    /// Ends the session that the cookie identifies.
     Delete "/v3/console/rnacos/session" endSession => data::<bool>();
 
     /// Searches configs.
@@ -158,13 +158,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Required "namespaces": String, "Comma-separated namespace IDs.";
         Optional "name": String, "Only names that contain this text.";
         Optional "state": String, "Only this state: `same`, `differs`, `missing`, `unequal` or `unknown`.";
-        Optional "overlapping": bool, "Whether a config that is missing somewhere can also count as different.";
+        Optional "overlapping": bool, "Whether a config that is missing from some namespaces can also count as different.";
         Optional "withText": bool, "Adds the contents of configs that differ.";
     } => data::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
 
     /// Lists deleted configs.
     Get "/v3/console/rnacos/configs/deleted" listDeletedConfigs [WITHOUT_AI, PAGE] {
-        Optional "namespaceId": String, "Only this namespace. The default is all namespaces.";
+        Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
     } => data::<Page<DeletedConfigJson<'_>>>();
 
     /// Lists the listeners of a config, and whether they have the newest version.
@@ -197,7 +197,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Put "/v3/console/rnacos/namespaces" updateNamespaceSettings [NAMESPACE] {
         Optional "colour": String, "A value of `Colour`. An empty value removes the colour.";
         Optional "allow": Encoded<BTreeSet<String>>, "A JSON array of keys that may differ between environments.";
-        Optional "forbid": Encoded<BTreeSet<String>>, "A JSON array of keys that may no longer differ.";
+        Optional "forbid": Encoded<BTreeSet<String>>, "A JSON array of keys that may no longer differ between environments.";
     } => data::<bool>();
 
     /// Counts the stored items of each kind in a namespace.
@@ -210,9 +210,9 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "withInstances": String, "`true` omits services without instances.";
     } => data::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
 
-    /// Returns the number of subscribers and the start of failures for each of the given services.
+    /// Returns each given service's subscriber count and the time at which it started failing.
     Get "/v3/console/rnacos/services/notes" getServiceStats {
-        Required "services": Encoded<Vec<[String; 3]>>, "A JSON array of arrays of namespace, group and name.";
+        Required "services": Encoded<Vec<[String; 3]>>, "A JSON array of `[namespace, group, name]` arrays.";
     } => data::<Vec<ServiceStats>>();
 
     /// Returns the callers and dependencies of a service.
@@ -226,7 +226,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
     } => data::<Vec<LossJson>>();
 
-    /// Dismisses the loss of a service.
+    /// Dismisses the alert for a service that has lost all its instances.
     Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => data::<String>();
 
     /// Removes the instances that are retained because their proxy has failed, and returns their number.
@@ -235,14 +235,14 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Searches the instances of all services by address.
     Get "/v3/console/rnacos/machines" searchInstances {
         Optional "address": String, "An address, or a part of one. Required unless `out` is true.";
-        Optional "exact": bool, "Whether the address must be complete.";
+        Optional "exact": bool, "Whether the address must match exactly.";
         Optional "out": bool, "Only instances that were taken offline.";
         Optional "warn": bool, "Adds the header `x-rnacos-warning` if the user may not read all services.";
     } => data::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
 
     /// Takes instances offline, or brings them online.
     Put "/v3/console/rnacos/instances" setInstancesEnabled {
-        Required "enabled": bool, "False takes the instances offline.";
+        Required "enabled": bool, "Set to `false` to take the instances offline.";
         Required "instances": Encoded<Vec<InstanceRefJson>>, "A JSON array of instances.";
         Optional "seconds": u32, "Brings the instances online again after this time.";
     } => data::<UpdatedInstancesJson>();
@@ -293,13 +293,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Removes a limit.
     Delete "/v3/console/rnacos/limits" deleteLimit {
-        Required "number": u32, "The number of the limit.";
+        Required "number": u32, "The ID of the client limit.";
     } => data::<bool>();
 
     /// Downloads a backup.
     Get "/v3/console/rnacos/backup" downloadBackup {
-        Optional "secrets": bool, "False omits all secrets.";
-        Optional "users": bool, "False omits users, their permissions and the audit log.";
+        Optional "secrets": bool, "Set to `false` to omit all secrets.";
+        Optional "users": bool, "Set to `false` to omit users, their permissions and the audit log.";
     } => Response::Media("application/octet-stream");
 
     /// Downloads a backup, as in r-nacos.
@@ -315,13 +315,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Adds a webhook.
     Post "/v3/console/rnacos/webhooks" createWebhook [WEBHOOK_OPTIONS] {
-        Required "url": String, "The URL of the receiver.";
+        Required "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
     } => data::<CreatedWebhookJson>();
 
     /// Changes a webhook.
     Put "/v3/console/rnacos/webhooks" updateWebhook [WEBHOOK, WEBHOOK_OPTIONS] {
-        Optional "url": String, "The URL of the receiver.";
+        Optional "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
     } => data::<bool>();
 
@@ -333,7 +333,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Resumes deliveries after the server has stopped retrying.
     Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK] {
-        Optional "skip": bool, "Skips the pending changes.";
+        Optional "skip": bool, "Skips the changes that have not been delivered yet.";
     } => data::<bool>();
 
     /// Sends a test message, and returns the response of the receiver.
@@ -341,8 +341,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Imports a list of items.
     Post "/v3/console/rnacos/import" importItems (Vec<Item>) [IMPORT_OPTIONS] {
-        Optional "message": String, "A message for the history of the configs.";
-        Optional "source": String, "Address of the registry for which a sync base is recorded.";
+        Optional "message": String, "The change message recorded in the config history.";
+        Optional "source": String, "Address of the source registry, under which the synced state is recorded.";
     } => data::<ImportResultsJson>();
 
     /// Returns the running or latest import job, or null if there was none.
@@ -353,11 +353,11 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Required "from": String, "`nacos` or `r-nacos`.";
         Optional "url": String, "Address of the source. Required unless there is a file.";
         Upload "file": String, "An r-nacos transfer file.";
-        Optional "remoteUser": String, "User in the source.";
-        Optional "remotePassword": String, "Password in the source.";
+        Optional "remoteUser": String, "User name for the source registry.";
+        Optional "remotePassword": String, "Password for the source registry.";
         Optional "remoteToken": String, "An access token of Nacos, or the backup token of r-nacos.";
         Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
-        Optional "users": bool, "False omits users, roles and permissions.";
+        Optional "users": bool, "Set to `false` to omit users, roles and permissions.";
         Optional "decrypt": bool, "Decrypts encrypted configs.";
     } => data::<bool>();
 
@@ -386,16 +386,16 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Lists the clients that still use the remote registry.
     Get "/v3/console/rnacos/follow/remaining" listRemainingClients => data::<Vec<RemainingClient>>();
 
-    /// Returns what another site needs before it copies from this one.
+    /// Returns the information that another site needs before it replicates from this cluster.
     Get "/v3/console/rnacos/follow/site" getSite => data::<SiteInfo>();
 
-    /// Returns the sync base.
+    /// Returns the sync base: the state of each item at the last sync.
     Get "/v3/console/rnacos/follow/base" getSyncBase => data::<Vec<Row>>();
 
-    /// Stores or removes entries of the sync base.
+    /// Stores or removes entries of the sync base (the state of each item at the last sync).
     Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<Row>) => data::<bool>();
 
-    /// Moves entries of the sync base to another registry address.
+    /// Moves entries of the sync base (the state at the last sync) to another registry address.
     Put "/v3/console/rnacos/follow/base" mergeSyncBases {
         Required "source": String, "Address of the registry.";
         Required "aliases": String, "Comma-separated registry IDs whose entries are moved.";

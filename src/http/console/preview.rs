@@ -160,7 +160,7 @@ pub(super) struct NotifiedListenersJson {
     count: usize,
 }
 
-/// Notifies again the clients that do not have the newest version.
+/// Resends the change notification to clients that do not have the latest version.
 fn notify_outdated_listeners(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let services = Arc::clone(call.services);
@@ -196,8 +196,8 @@ fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Returns those of the given configs that the user may not write, for tools that write in bulk. `configs` is a JSON
-/// list of pairs of group and Data ID. The configs need not exist.
+/// Returns the subset of the given configs that the user may not write, for tools that write in bulk.
+/// `configs` is a JSON list of pairs of group and Data ID. The configs need not exist.
 fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.params.namespace().map(str::trim);
     domain::model::validate::namespace_id(namespace.unwrap_or_default())

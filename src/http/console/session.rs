@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(super) struct SessionJson<'a> {
-    /// Null without a session.
+    /// Name of the logged-in user; null without a session.
     user: Option<String>,
     is_administrator: bool,
     needs_login: bool,
@@ -41,7 +41,7 @@ pub(super) struct SessionJson<'a> {
     node: u64,
     cluster: &'a str,
     health_checks: String,
-    /// Absent for administrators. The console offers only the permitted actions.
+    /// The user's permissions; absent for administrators. The console offers only the permitted actions.
     #[serde(skip_serializing_if = "Option::is_none")]
     permissions: Option<Vec<PermissionRule>>,
     #[serde(skip_serializing_if = "Option::is_none")]

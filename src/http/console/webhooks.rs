@@ -69,7 +69,7 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct CreatedWebhookJson {
     number: u32,
-    /// The key for signatures, which cannot be retrieved later.
+    /// The signing secret, which cannot be retrieved later.
     secret: String,
 }
 
@@ -104,7 +104,7 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Resumes delivery after the server has given up. With `skip=true`, pending changes are skipped.
+/// Resumes delivery after the server has stopped retrying. With `skip=true`, pending changes are skipped.
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
     let number = webhook_number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);

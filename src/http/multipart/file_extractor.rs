@@ -73,7 +73,7 @@ impl FileExtractor {
         self.rest
     }
 
-    /// Processes one step. True if another one may be possible.
+    /// Advances the parser by one step. Returns true if more progress may be possible.
     fn step(&mut self, file: &mut Vec<u8>) -> Result<bool, FormError> {
         if self.place == BodySection::Headers {
             let Some(end) = memmem::find(&self.pending, b"\r\n\r\n") else {

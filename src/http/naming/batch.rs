@@ -77,7 +77,7 @@ struct EndpointJson {
     cluster_name: Option<String>,
 }
 
-/// A number or a string with a number. The Java server accepts both.
+/// A port as a number or a numeric string. The Java server accepts both.
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
 enum Port {

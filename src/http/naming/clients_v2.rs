@@ -43,7 +43,7 @@ pub(super) fn query_one_client<Shown: serde::Serialize>(
     call.reply_blocking(move |services| look(services, &id))
 }
 
-/// GET: a client.
+/// GET: returns the details of one client.
 fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))

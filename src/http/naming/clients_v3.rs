@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 subscribers;
 };
 
-/// GET: a client.
+/// GET: returns the details of one client.
 fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))

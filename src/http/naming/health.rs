@@ -51,7 +51,7 @@ fn checkers(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// GET `/server_status`: a text message about the state of the server.
+/// GET `/server`: a text message about the state of the server.
 fn server_status(call: Call<'_>) -> Result<HandlerOutput> {
     let services = call.services;
     let (count, port) = (

@@ -207,7 +207,7 @@ fn weight(params: &Params<'_>) -> Result<Option<f64>> {
     text.map(parse_number).transpose()
 }
 
-/// GET: an instance.
+/// GET: returns the details of one instance.
 fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = requested_instance(&call)?;
     let id = instance_id(&service, &endpoint, &seen.instance.metadata);

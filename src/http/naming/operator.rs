@@ -159,7 +159,7 @@ fn server_json(node: &Node, now_ms: i64) -> Value {
     })
 }
 
-/// PUT `/set_log_level`: sets the level of a logger. An unknown logger is ignored, as in Nacos.
+/// PUT `/log`: sets the level of a logger. An unknown logger is ignored, as in Nacos.
 fn set_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     let (name, level) = (
         call.params.required("logName")?,

@@ -24,11 +24,11 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/prometheus/namespaceId/{key}/service/{key}" Checked Registry Plain service_targets;
 };
 
-/// Maximum number of instances in a response, about 20 MiB. Larger requests are rejected with a hint to use narrower
-/// ones.
+/// Maximum number of instances in a response, about 20 MiB. Larger requests are rejected with a hint to query
+/// one namespace or service.
 const TARGETS_MAX: usize = 100_000;
 
-/// All instances.
+/// Lists the instances of all namespaces as Prometheus targets.
 fn all_targets(call: Call<'_>) -> Result<HandlerOutput> {
     let visible = call.visibility_filter(Kind::Naming, None)?;
     let answer = targets(call.services, move |services| {

@@ -45,7 +45,7 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The startup state of a node, as seen by its HTTP ports.
 #[derive(Debug)]
 pub struct Startup {
-    /// Why the node does not serve yet, as a sentence for operators; `None` once it does.
+    /// Why the node is not ready yet, as a message for operators; `None` once it has started.
     reason: watch::Sender<Option<String>>,
     /// Tasks of connections that arrived during startup. Each ends within its timeouts.
     tasks: Shutdown,

@@ -299,7 +299,8 @@ async fn admit_and_handle(
         };
     let mut call = new_call(services, route, &request, params, who, authorization);
     refusal = refusal.or_else(|| crate::http::cross_site::cross_site_rejection(&call));
-    // A flood of unauthorized requests is throttled like any other. Boxed, because few requests need it.
+    // A flood of unauthorized requests is throttled like any other traffic. This rare path is boxed to keep
+    // the future small.
     let admission = &services.clients.admission;
     if admission.is_needed() {
         let waited = Box::pin(admission::wait(&call, slot, tally)).await;

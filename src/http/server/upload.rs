@@ -105,7 +105,7 @@ pub(super) async fn receive(
     Ok((rest.into(), Upload::new(file, bytes as u64)))
 }
 
-/// Writes on a blocking thread. Returns the file and the emptied buffer.
+/// Writes a chunk of the upload on a blocking thread. Returns the file and the emptied buffer.
 async fn write(mut file: File, mut bytes: Vec<u8>) -> io::Result<(File, Vec<u8>)> {
     let written = tokio::task::spawn_blocking(move || {
         file.write_all(&bytes)?;

@@ -65,7 +65,7 @@ pub(in crate::http) struct HttpConnectionState {
     handed: AtomicU64,
     /// Length of this request's head; 0 if unknown.
     head: AtomicU64,
-    /// True if the next byte certainly starts a request, judging by all requests so far.
+    /// True if the next byte is known to be the start of a request.
     in_step: AtomicBool,
     /// True if a response was sent before the request body was read.
     unread: AtomicBool,
@@ -153,7 +153,7 @@ impl HttpConnectionState {
     }
 }
 
-/// A socket with the adaptations described in the module documentation.
+/// Wraps a socket to add support for long request lines, separate timeouts and readable errors to hyper.
 #[derive(Debug)]
 pub(in crate::http) struct HttpSocketAdapter<S> {
     socket: S,
@@ -198,8 +198,8 @@ impl<S> HttpSocketAdapter<S> {
             let Some(deadline) = self.exchange.deadline() else {
                 return Poll::Pending;
             };
-            // The timer is only moved forward when it fires, and back when a head begins. A busy connection therefore
-            // rarely changes it.
+            // The timer is extended only when it fires, and shortened only when a request head begins, so a
+            // busy connection rarely resets it.
             if self.timer.deadline() > deadline {
                 self.timer.as_mut().reset(deadline);
             }

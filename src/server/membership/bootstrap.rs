@@ -31,7 +31,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a response. A membership change takes up to 10 s.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Delay between rounds.
+/// Delay between rounds of probing the configured nodes.
 const ROUND_DELAY: Duration = Duration::from_millis(300);
 
 /// Interval of log lines about missing nodes.
@@ -46,7 +46,7 @@ pub(crate) enum BootstrapDecision {
     Member(String),
 }
 
-/// State of one node of the list.
+/// The probed state of a node in `RNACOS_RAFT_MEMBERS`.
 enum NodeState {
     Cluster,
     Nothing,

@@ -24,8 +24,8 @@ const FIRST_CHECK_DELAY: Duration = Duration::from_secs(3);
 /// Timeout for connecting to one node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Checks until the task is dropped. A mismatch is logged once, and shown by `rnacos cluster status` as long as it
-/// exists.
+/// Checks for a cluster ID mismatch until the task is dropped. A mismatch is logged once, and shown by
+/// `rnacos cluster status` as long as it exists.
 pub(crate) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster, peers: Arc<Peers>) {
     let named = configured_nodes(&settings);
     if named.is_empty() {

@@ -22,7 +22,7 @@ use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
 
-/// Interval between checks. A longer one would only delay the first use of new features.
+/// Interval between checks. It only affects how soon new features become available.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Check interval right after startup. Tools that set up a new server use new features as soon as it is ready.
@@ -34,7 +34,7 @@ const STARTUP_PHASE: Duration = Duration::from_secs(10);
 /// Timeout for applying the command. When it expires, the next check retries.
 const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The highest level to which this node allows the cluster to go: the level supported by its binary, or the operator's
+/// The highest feature level that this node allows: the level that its binary supports, or the operator's
 /// limit.
 pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
     let held = settings.feature_level_max.unwrap_or(known).min(known);

@@ -420,6 +420,6 @@ pub(crate) fn new_cluster_id() -> ClusterId {
 
 fn random_id() -> u64 {
     use rand::RngExt as _;
-    // 0 stands for "none" in some places.
+    // 0 is reserved to mean "no ID".
     rand::rng().random_range(1..=u64::MAX)
 }

@@ -93,7 +93,7 @@ impl Peers {
         })
     }
 
-    /// Connects this with the raft core. Before this call, messages are dropped.
+    /// Attaches the Raft core. Peer messages that arrive before this call are dropped.
     pub(crate) fn attach(&self, handle: Handle, inbox: Inbox, reader: Arc<Reader>, has_token: bool) {
         let running = AttachedRaftCore {
             handle,
@@ -120,7 +120,7 @@ impl Peers {
         (*incarnation == member.incarnation).then_some(*level)
     }
 
-    /// Notifies of a [`BootstrapConflict`].
+    /// Returns a receiver that reports a [`BootstrapConflict`].
     pub(crate) fn conflicts(&self) -> watch::Receiver<Option<BootstrapConflict>> {
         self.conflict.subscribe()
     }

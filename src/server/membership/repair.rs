@@ -94,7 +94,8 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> R
     let Some(leader) = leader else {
         return RepairStep::Wait;
     };
-    // This applies even if the others are not a majority: a new member needs a leader that can send its tables.
+    // The leader hands over even if the other members are not a majority: a new member needs a leader with
+    // intact tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
         return intact.map_or(RepairStep::Wait, |member| RepairStep::HandOver(NodeId(member.id)));

@@ -1,9 +1,10 @@
-//! Logs the limits derived from memory at startup, and warns about those that do not fit the available resources.
+//! Logs the limits derived from memory at startup, and warns about limits that exceed the available
+//! resources.
 
 use engine::capacity::{self, CONNECTIONS_MIN, Capacity, INSTANCE_BYTES, OWN_RECORDS_MIN, WatchKind};
 use engine::push::WATCH_BYTES;
 
-/// Logs the limits in one line, and the warnings.
+/// Logs the capacity limits and any warnings about them.
 pub(crate) fn log(capacity: &Capacity) {
     let watch_bytes =
         capacity.watch_bytes(WatchKind::Configs) + capacity.watch_bytes_left(WatchKind::Configs);
@@ -20,7 +21,8 @@ pub(crate) fn log(capacity: &Capacity) {
     }
 }
 
-/// `machine_bytes` is the memory actually available to the process; 0 if unknown.
+/// Warnings about limits that exceed the resources. `machine_bytes` is the memory actually available to the
+/// process; 0 if unknown.
 fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     let mut warnings = Vec::new();
     let memory_bytes = capacity.memory_bytes();

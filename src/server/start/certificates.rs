@@ -11,7 +11,7 @@ use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 use engine::tls::{CertificateKeyPair, Files, Protocol, Reloadable, Tls};
 
-/// TLS of both ports. A port without a certificate has none.
+/// The TLS configurations of the gRPC and HTTP ports. A port without a certificate has no TLS.
 #[derive(Clone, Debug)]
 pub(crate) struct Certificates {
     pub(crate) grpc: Option<Arc<Tls>>,
@@ -70,7 +70,7 @@ impl Certificates {
         self.grpc.as_ref().map(|tls| tls.key_pair().clone())
     }
 
-    /// TLS of the ports that have a certificate.
+    /// The TLS configurations of the ports that have a certificate.
     pub(crate) fn all(&self) -> Vec<Arc<Tls>> {
         self.grpc.iter().chain(&self.http).cloned().collect()
     }

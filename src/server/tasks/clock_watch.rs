@@ -64,7 +64,7 @@ fn log_clock_status(verdict: &ClockStatus) {
              clock; check the time synchronization (NTP) of all nodes"
         ),
         ClockStatus::Confirmed | ClockStatus::Unconfirmed => {
-            tracing::info!("the clock of this node no longer differs from any other member")
+            tracing::info!("the clock of this node is back in sync with the other members")
         }
     }
 }

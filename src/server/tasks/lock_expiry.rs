@@ -1,4 +1,4 @@
-//! Expires the leases, waits and offers of distributed locks through logged commands.
+//! Expires lock leases, queued waiters and unclaimed lock offers through Raft commands.
 
 use std::sync::Arc;
 use std::time::Duration;

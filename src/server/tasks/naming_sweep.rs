@@ -96,9 +96,9 @@ pub(crate) async fn sweep(
 type Services = Vec<(ServiceKey, Index)>;
 type RemovedInstanceOverrides = Vec<((ServiceKey, Endpoint), Index)>;
 
-/// The result of a check.
+/// Service settings and instance overrides that may need cleanup.
 struct SweepCandidates {
-    /// Services with settings but no instances, except those that await their first one.
+    /// Services with settings but no instances, except those that await their first instance.
     empty: Services,
     /// Services that were awaiting their first instance and now have one.
     arrived: Services,

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-/// Size from which the warning is logged.
+/// Size of the quarantine directory at which a warning is logged.
 pub(crate) const WARNING_THRESHOLD_BYTES: u64 = 1 << 30;
 
 /// Maximum number of files counted, so that startup is not delayed. A larger directory always causes the warning.
@@ -32,7 +32,7 @@ pub(crate) fn quarantine_size_bytes(data_dir: &Path) -> u64 {
     bytes
 }
 
-/// The warning message.
+/// The warning that the quarantine directory has grown large.
 pub(crate) fn warning_message(bytes: u64) -> String {
     format!(
         "aside/ in the data directory contains {} MiB of quarantined files that this node does not need; inspect and \

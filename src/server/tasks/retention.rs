@@ -18,7 +18,7 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
 
-/// Age from which history rows are removed (docs/reference/limits.md, "Names and sizes").
+/// Age after which history rows are removed (docs/reference/limits.md, "Names and sizes").
 const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
 
 const DAY_MS: i64 = 86_400_000;

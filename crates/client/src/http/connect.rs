@@ -109,8 +109,8 @@ async fn connect_tcp(address: SocketAddr) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-/// Like [`open_tcp_stream`], with custom functions to resolve and to connect. The name is resolved once. Each address is checked,
-/// and the connection goes to exactly the checked address.
+/// Like [`open_tcp_stream`], with custom functions for name resolution and connecting. The name is resolved
+/// once. Each address is checked, and the connection goes to exactly the checked address.
 async fn open_with_resolver<Socket, Resolved, Opened>(
     route: &Route,
     resolve: impl FnOnce(String, u16) -> Resolved,
@@ -191,7 +191,7 @@ async fn http_handshake(
     let (sender, connection) = http1::handshake(TokioIo::new(socket))
         .await
         .map_err(|error| error.to_string())?;
-    // Errors of the connection are also returned by the request that they affect.
+    // The result can be ignored, because the affected request also returns the connection error.
     tokio::task::spawn(async move { drop(connection.await) });
     Ok(sender)
 }

@@ -14,7 +14,7 @@ pub struct Url {
     pub is_tls: bool,
     /// Name or address; IPv6 addresses without brackets.
     pub host: String,
-    /// Port.
+    /// TCP port of the server.
     pub port: u16,
     /// Path prefix of the server, without a trailing slash.
     pub prefix: String,
@@ -42,7 +42,7 @@ impl UrlCredentials {
     /// The header value for Basic authentication (RFC 7617).
     pub fn basic_auth_header(&self) -> HeaderValue {
         let value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(&self.0)));
-        let mut value = value.expect("base64 is allowed in headers");
+        let mut value = value.expect("base64 is a valid header value");
         value.set_sensitive(true);
         value
     }
@@ -74,7 +74,7 @@ impl Url {
         let wrong = || HttpError::NotUrl(domain::model::without_credentials(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let is_tls = scheme.eq_ignore_ascii_case("https");
-        // The parser would drop some of these characters silently.
+        // The URL parser would silently drop some whitespace characters.
         let has_blanks = rest.contains(|sign: char| sign.is_ascii_whitespace() || sign.is_control());
         if has_blanks || !(is_tls || scheme.eq_ignore_ascii_case("http")) {
             return Err(wrong());

@@ -27,7 +27,7 @@ impl Reader<'_> {
         match all.unwrap_or(0).saturating_sub(variants) {
             0 => Ok(()),
             count => {
-                let what = format!("variants of {id} without a formal config ({count})");
+                let what = format!("gray versions in {id} without a stable version ({count})");
                 self.emit(SkippedItem::skip_event(what, "not listed by the source's API"))
                     .await
             }
@@ -75,7 +75,7 @@ impl Reader<'_> {
                     self.emit_notice(Topic::LeftEncrypted, &what).await?;
                     self.emit(SkippedItem::failure_event(
                         what,
-                        "Nacos returns it only in decrypted form",
+                        "Nacos returns this gray version only in decrypted form",
                     ))
                     .await?;
                     continue;

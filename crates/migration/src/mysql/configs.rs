@@ -29,7 +29,8 @@ const CHANGES_MAX: usize = 1_000;
 
 const CONFIG_LIST_QUERY: &str =
     "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
-/// Newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for each config.
+/// Lists the history rows, newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for
+/// each config.
 const HISTORY_LIST_QUERY: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
      WHERE IFNULL(src_user, '') <> 'nacos_namespace_migrate' ORDER BY nid DESC";
 
@@ -44,7 +45,7 @@ struct ConfigRows {
     is_public: bool,
     /// IDs of the changes, newest first.
     changes: Vec<u64>,
-    /// Number of older changes.
+    /// Number of older changes that are not imported.
     dropped: usize,
 }
 
@@ -200,7 +201,7 @@ impl Reader<'_> {
     /// Emits the pending configs with the selected changes.
     async fn emit_with_history(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
         let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
-        // Oldest first.
+        // Sorting by ID puts the oldest change first.
         wanted.sort_unstable();
         for part in wanted.chunks(CHANGES_PER_QUERY) {
             let query = format!(

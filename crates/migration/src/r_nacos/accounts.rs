@@ -12,7 +12,7 @@ use crate::source::{ItemCallback, Result};
 /// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
-/// Users, and the namespaces from which a user may be excluded.
+/// The r-nacos users, and the known namespaces against which their deny lists are resolved.
 #[derive(Debug, Default)]
 pub(super) struct Accounts {
     pub(super) users: Vec<User>,
@@ -21,7 +21,7 @@ pub(super) struct Accounts {
     pub(super) lacks_scopes: bool,
 }
 
-/// The namespaces of a user.
+/// The namespaces that a user may access.
 enum Scope {
     All,
     /// Namespace IDs as displayed to users.

@@ -46,7 +46,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     write(out, waiting).await
 }
 
-/// Writes on a blocking thread.
+/// Writes a chunk of the backup on a blocking thread.
 async fn write<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
     let written = tokio::task::spawn_blocking(move || out.write_all(&bytes).map(|()| out)).await;
     let written = written.unwrap_or_else(|error| Err(io::Error::other(error)));

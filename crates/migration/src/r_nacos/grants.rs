@@ -23,7 +23,7 @@ pub(super) struct Grants {
 }
 
 impl Grants {
-    /// Whether the user has roles that become one of the fixed roles of r-nacos.
+    /// Whether the user has non-administrator roles, which must be mapped to a built-in r-nacos role.
     pub(super) fn has_own_roles(&self, user: &str) -> bool {
         self.roles
             .iter()

@@ -84,7 +84,7 @@ impl RecordConverter {
             let what = format!("MCP servers and tools ({})", self.mcp);
             each(SkippedItem::skip_event(
                 what,
-                "rnacos cannot import them from r-nacos",
+                "importing MCP data from r-nacos is not supported",
             ))?;
         }
         for table in self.unknown {

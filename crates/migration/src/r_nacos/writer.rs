@@ -267,7 +267,8 @@ fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
             (Operation::Insert, _) => &change.content,
             (Operation::Delete, _) => continue,
             (Operation::Update, None) => &config.content,
-            // This also applies if the next change is an insert, because an import republishes the newest version.
+            // The next change has the content even if it is an insert, because an import republishes the
+            // newest version.
             (Operation::Update, Some(next)) => &next.content,
         };
         add(published, change.at_ms, &change.user);

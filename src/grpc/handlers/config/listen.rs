@@ -111,8 +111,8 @@ fn parse_listened_config(context: &ListenContext<'_>) -> Result<ListenedConfig, 
     )?)
 }
 
-/// The tenant must be present and spelled as in the request: SDKs use it as a cache key, and the Rust SDK cannot parse
-/// a response without it.
+/// Builds the list of changed configs. The tenant must be present and spelled as in the request: SDKs use it
+/// as a cache key, and the Rust SDK cannot parse a response without it.
 fn render(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
     let changed = changed.iter().map(|entry| ChangedKey {
         group: entry.key.group().into(),
@@ -167,7 +167,7 @@ pub(in crate::grpc) fn trigger_reconnect(client: &Client) {
     });
 }
 
-/// Withholds configs that the client may not read, and resumes notifications for those that it may.
+/// Suspends notifications for configs that the client may not read, and resumes the permitted ones.
 pub(in crate::grpc) fn recheck_listener_permissions(
     client: &Client,
     gateway: &Gateway,

@@ -144,8 +144,8 @@ impl Peers {
 
 /// Reasons why a node may not join.
 impl AttachedRaftCore {
-    /// A joining node gets all password hashes and the secret that signs tokens. So if these exist, a single node
-    /// without a cluster token lets no other node join.
+    /// A joining node gets all password hashes and the secret that signs tokens. A standalone node that has
+    /// such secrets but no cluster token therefore rejects joins.
     pub(super) fn secrets_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;

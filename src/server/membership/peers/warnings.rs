@@ -17,7 +17,7 @@ const WARNING_TTL: Duration = Duration::from_secs(10);
 /// Maximum number of warnings about other nodes. A cluster has at most 64 members.
 const WARNINGS_MAX: usize = 64;
 
-/// The current warnings.
+/// The active warnings about other nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Warnings {
     of_nodes: Mutex<BTreeMap<NodeId, Warning>>,
