@@ -10,7 +10,7 @@ use nacos_sdk::api::config::{
     ConfigChangeListener, ConfigResponse, ConfigService, ConfigServiceBuilder, constants,
 };
 use nacos_sdk::api::error::Error;
-use nacos_sdk::api::client_props::ClientProps;
+use nacos_sdk::api::props::ClientProps;
 use serde_json::{Value, json};
 
 type Clients = Arc<Mutex<HashMap<String, ConfigService>>>;
@@ -19,7 +19,7 @@ type Clients = Arc<Mutex<HashMap<String, ConfigService>>>;
 async fn main() {
     print_line(&json!({"event": "ready", "sdk": "nacos-sdk 0.8.3"}));
     let clients = Clients::default();
-    let registries = naming::Registries::default();
+    let registries = naming::NamingClients::default();
     let (lines, mut commands) = tokio::sync::mpsc::channel::<Value>(16);
     std::thread::spawn(move || {
         for line in std::io::stdin().lock().lines() {
@@ -36,7 +36,7 @@ async fn main() {
         }
         let (clients, registries) = (clients.clone(), registries.clone());
         tokio::spawn(async move {
-            let answer = if registries.is_for(&command) {
+            let answer = if registries.handles_command(&command) {
                 registries.handle_command(&command).await
             } else {
                 handle_command(&clients, &command).await

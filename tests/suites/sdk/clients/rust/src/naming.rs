@@ -28,7 +28,7 @@ impl NamingClients {
         let text = |name: &str| command[name].as_str().unwrap_or_default().to_owned();
         let Some(client) = self.client(command) else {
             // Without this setting the SDK does not report that the last instance was removed.
-            let props = crate::props(command).naming_push_empty_protection(false);
+            let props = crate::client_props(command).naming_push_empty_protection(false);
             let builder = NamingServiceBuilder::new(props);
             let client = match command["username"].is_string() {
                 true => builder.enable_auth_plugin_http().build().await?,
@@ -121,11 +121,11 @@ struct NamingListener(String);
 impl NamingEventListener for NamingListener {
     fn event(&self, event: Arc<NamingChangeEvent>) {
         let hosts = instances_to_json(event.instances.as_deref().unwrap_or_default());
-        crate::say(&json!({"event": "instances", "listener": self.0, "hosts": hosts}));
+        crate::print_line(&json!({"event": "instances", "listener": self.0, "hosts": hosts}));
     }
 }
 
-fn all<T>(values: &Value, one: impl Fn(&Value) -> T) -> Vec<T> {
+fn map_json_array<T>(values: &Value, one: impl Fn(&Value) -> T) -> Vec<T> {
     values.as_array().into_iter().flatten().map(one).collect()
 }
 
