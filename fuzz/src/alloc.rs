@@ -21,7 +21,7 @@ pub fn measure_peak_memory<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let outer = PEAK_BYTES.replace(before);
     let result = work();
     let most = PEAK_BYTES.get();
-    // An outer measurement must include this maximum, too.
+    // Propagate this peak to any enclosing measurement.
     PEAK_BYTES.set(most.max(outer));
     (result, most.saturating_sub(before).unsigned_abs())
 }

@@ -20,7 +20,7 @@ pub enum Damage {
     },
     /// The file is truncated.
     Cut {
-        /// Remaining length.
+        /// Length of the file after truncation.
         length: usize,
     },
 }

@@ -8,7 +8,7 @@ pub struct Input<'a> {
 }
 
 impl<'a> Input<'a> {
-    /// Starts at the beginning of `data`.
+    /// Creates a reader positioned at the start of `data`.
     pub fn new(data: &'a [u8]) -> Input<'a> {
         Input { rest: data }
     }

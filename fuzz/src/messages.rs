@@ -107,7 +107,7 @@ fn arbitrary_sender(input: &mut Input<'_>) -> Sender {
     }
 }
 
-/// Generates a term: that of the node, one of the next, an earlier one, or any.
+/// Generates a term: the node's current term, a slightly higher or lower term, or an arbitrary value.
 fn arbitrary_term(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
     match input.u8() {
         0..=159 => near.term,

@@ -35,8 +35,8 @@ pub fn read_corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(inputs)
 }
 
-/// Runs the corpus of a target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: that of the target)
-/// and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
+/// Runs the corpus of a target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: the target's
+/// `rounds`) and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
 ///
 /// # Panics
 /// A guarantee is violated. The input is printed first.

@@ -35,7 +35,7 @@ pub struct Target {
     pub check: fn(&[u8]),
     /// Named seed inputs that reach the interesting parts of the code.
     pub seeds: fn() -> Vec<(String, Vec<u8>)>,
-    /// Number of mutations in a replay. They take a second or two in a debug build.
+    /// Number of mutations in a replay, chosen so that it takes a second or two in a debug build.
     pub rounds: u64,
 }
 

@@ -72,7 +72,7 @@ pub(crate) async fn start_example_cluster(
     };
     for node in &mut cluster.nodes {
         node.start()?;
-        // A user who follows the announcement enters the next command once the previous one has printed something.
+        // Start the nodes one at a time, as a user who follows the r-nacos announcement would.
         let taken = node.wait_until_writable(START_TIMEOUT).await?;
         report.add_measurement(
             &format!("node {} accepts its first write after", node.spec.id),

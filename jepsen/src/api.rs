@@ -87,7 +87,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client whose requests time out after `patience`, including the time to connect.
+    /// Creates a client with the given request timeout, which includes the time to connect.
     #[must_use]
     pub fn new(address: SocketAddr, patience: Duration) -> Self {
         Self {

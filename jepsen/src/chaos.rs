@@ -87,7 +87,7 @@ pub struct ChaosTimeouts {
     pub listeners: Duration,
     /// Maximum time from SIGTERM until the process exits.
     pub terminates: Duration,
-    /// Maximum extension of a run with too little activity.
+    /// Maximum extra run time if too few operations or faults have occurred.
     pub prolonged: Duration,
 }
 

@@ -19,7 +19,7 @@ pub const HEAL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The nodes of a cluster, by index: node ID = index + 1.
 #[derive(Debug)]
 pub struct Cluster {
-    /// The nodes.
+    /// The nodes in ID order.
     pub nodes: Vec<Node>,
 }
 

@@ -138,7 +138,7 @@ async fn write_samples(
     for shape in &plan.on {
         let nodes = if shape.is_single_node() { 1 } else { 3 };
         let specs = Cluster::specs(server, nodes, &scratch.path().join(shape.to_string()))?;
-        // The next sample must get other ports.
+        // Reserve these ports, so that the next sample gets different ones.
         for spec in &specs {
             taken.push(TcpListener::bind(spec.address())?);
         }

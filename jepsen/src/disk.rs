@@ -90,7 +90,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Frees the space again. Succeeds if the disk was not filled.
+    /// Deletes the filler file. Succeeds if the disk was not filled.
     pub fn free_space(&self) -> io::Result<()> {
         match std::fs::remove_file(self.mount_point.join(FILLER_FILE)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -195,7 +195,7 @@ fn shutdown(root: &File) -> io::Result<()> {
     const SHUTDOWN: rustix::ioctl::Opcode = opcode::read::<u32>(b'X', 125);
     #[expect(
         unsafe_code,
-        reason = "an ioctl has no safe form; opcode and argument are those of ext4"
+        reason = "ioctl has no safe wrapper; the opcode and argument match ext4's definition"
     )]
     // SAFETY: the request reads one u32 through the pointer, which is valid during the call.
     let done = unsafe { ioctl(root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) };

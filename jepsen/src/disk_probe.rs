@@ -76,7 +76,7 @@ impl DiskProbe {
             .unwrap_or_default()
     }
 
-    /// All syncs so far.
+    /// Returns the durations of all completed syncs.
     #[must_use]
     pub fn durations(&self) -> Durations {
         let mut durations = Durations::default();

@@ -115,7 +115,7 @@ async fn expect_startup_error(node: &mut Node, words: &[&str]) -> anyhow::Result
         if let Some(status) = node.exit_status()? {
             anyhow::ensure!(
                 !status.success(),
-                "exited with code 0, expected a failure; output:\n{}",
+                "the server exited with code 0, expected a failure; output:\n{}",
                 node.output()
             );
             anyhow::ensure!(
@@ -128,7 +128,7 @@ async fn expect_startup_error(node: &mut Node, words: &[&str]) -> anyhow::Result
         }
         anyhow::ensure!(
             Instant::now() < deadline,
-            "still running after {} s; output:\n{}",
+            "the server is still running after {} s; output:\n{}",
             ERROR_REPORT_TIMEOUT.as_secs(),
             node.output()
         );
@@ -146,13 +146,13 @@ async fn expect_unavailable(node: &mut Node, words: &[&str]) -> anyhow::Result<C
         if let Some(status) = ended {
             anyhow::ensure!(
                 !status.success(),
-                "exited with code 0, expected a failure; output:\n{}",
+                "the server exited with code 0, expected a failure; output:\n{}",
                 node.output()
             );
         }
         let written = node
             .client(Duration::from_secs(3))
-            .publish("errors", "must not be taken")
+            .publish("errors", "this write must be rejected")
             .await;
         anyhow::ensure!(
             !written.is_done(),
@@ -228,7 +228,7 @@ async fn data_dir_locked(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOut
     .await?;
     let still = first
         .client(Duration::from_secs(5))
-        .publish("errors", "the first goes on")
+        .publish("errors", "first server is up")
         .await;
     anyhow::ensure!(
         still.is_done(),

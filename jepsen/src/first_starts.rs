@@ -93,7 +93,7 @@ async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duratio
     let asked = Instant::now();
     let ended = node.terminate(Duration::from_secs(30)).await?;
     let end = asked.elapsed();
-    anyhow::ensure!(ended.is_some(), "did not exit within 30 s of SIGTERM");
+    anyhow::ensure!(ended.is_some(), "the server did not exit within 30 s of SIGTERM");
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     read_back(&mut node.client(REQUEST_TIMEOUT), "after SIGTERM").await?;

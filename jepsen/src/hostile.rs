@@ -52,7 +52,7 @@ const BASELINE_DURATION: Duration = Duration::from_secs(8);
 const COOL_DOWN_PERIOD: Duration = Duration::from_secs(36);
 /// Maximum memory of the server at any time.
 const RSS_MAX_MIB: u64 = 768;
-/// Maximum additional memory after the second round, compared with that after the first.
+/// Maximum memory growth from the end of the first round to the end of the second.
 const GROWTH_MAX_MIB: u64 = 24;
 /// Maximum number of log lines about one attacker per minute.
 const LOG_LINES_PER_ATTACKER_MAX: usize = 4;
@@ -267,8 +267,7 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
     }
     for (attack, done) in counts {
         let done = done.load(Ordering::Relaxed);
-        // Includes the character after the address. Otherwise the address ending in 1 would be found in one ending in
-        // 10.
+        // Include the trailing colon, so that an address ending in `.1` does not match one ending in `.10`.
         let who = format!("{}:", attack_source_address(attack.name));
         let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
         let first = lines.first().copied().unwrap_or("not mentioned in the log");
@@ -278,10 +277,10 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         );
         report.require(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
-            report.add_violation(format!("{}: the log does not identify the source", attack.name));
+            report.add_violation(format!("{}: the log does not contain the attacker's address", attack.name));
         }
         if lines.len() > LOG_LINES_PER_ATTACKER_MAX {
-            report.add_violation(format!("{}: {} lines in the log", attack.name, lines.len()));
+            report.add_violation(format!("{}: too many log lines ({})", attack.name, lines.len()));
         }
     }
 }

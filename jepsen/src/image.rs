@@ -14,7 +14,7 @@ const QUARANTINE_DIR: &str = "aside";
 pub struct DataDirImage {
     /// The directories. The root is the empty path.
     pub directories: BTreeSet<PathBuf>,
-    /// The files.
+    /// File contents by relative path.
     pub files: BTreeMap<PathBuf, Content>,
 }
 
@@ -107,13 +107,13 @@ fn trim_leading_zeros(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }
 
-/// True for a table file of either database.
+/// True for a table file of the log or state database.
 #[must_use]
 pub fn is_table(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
 }
 
-/// True for a journal of either database.
+/// True for a journal of the log or state database.
 #[must_use]
 pub fn is_journal(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.extension().is_some_and(|extension| extension == "jnl")

@@ -57,7 +57,7 @@ pub struct Ledger {
     lines: Mutex<Vec<LedgerEntry>>,
 }
 
-/// Key and value of a write.
+/// Returns the Data ID of the write with this number.
 fn key(number: u64) -> String {
     format!("ledger.{number}")
 }
@@ -207,7 +207,7 @@ async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepa
     let sent_to = node + 1;
     match (said, found) {
         (_, Outcome::Done(Some(found))) if found != value(*number) => Some(Discrepancy {
-            what: format!("write {number} (sent to node {sent_to}) reads {found:?}"),
+            what: format!("write {number} (sent to node {sent_to}) was read back as {found:?}"),
             waits: false,
         }),
         (WriteOutcome::Refused, Outcome::Done(Some(_))) => Some(Discrepancy {

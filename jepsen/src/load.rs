@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 /// of one minute, so twice the limit reaches it after about 45 s.
 const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Load that continues until this is dropped.
+/// Background CPU load, which stops on drop.
 #[derive(Debug)]
 pub struct BackgroundLoad {
     spinners: Vec<JoinHandle<()>>,

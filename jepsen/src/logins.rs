@@ -21,10 +21,10 @@ use applications::{AccessToken, Applications};
 mod applications;
 
 const NODES: usize = 3;
-/// Additional settings of the new version: the first administrator.
+/// Password of the first administrator, which is set in the new version's environment.
 const PASSWORD: &str = "correct horse battery";
 const ADMINISTRATOR: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
-/// User of the applications.
+/// Username with which the applications log in.
 const APPLICATION_USER: &str = "application";
 /// Maximum time until the server lists an idle unauthenticated connection.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);

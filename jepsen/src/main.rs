@@ -190,7 +190,7 @@ struct UpgradeArguments {
     /// Number of gRPC clients that keep an instance registered and subscribe to its service.
     #[arg(long, default_value_t = 30)]
     clients: u32,
-    /// Seconds of load between two replacements.
+    /// Seconds of load between two node replacements.
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
     /// Multiplier for request timeouts. Increase it on slow machines.

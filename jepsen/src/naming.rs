@@ -157,7 +157,7 @@ impl Drop for Tasks {
     }
 }
 
-/// Lists of all services from one node.
+/// The instance list of each service, as returned by one node.
 type InstanceListsByService = BTreeMap<u32, Vec<ListedInstance>>;
 
 /// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
@@ -252,7 +252,7 @@ fn format_millis(duration: Duration) -> String {
     format!("{} ms", duration.as_millis())
 }
 
-/// Lists of every node.
+/// Fetches all instance lists from every node.
 async fn all_lists(
     world: &SharedState,
     readers: &mut [Client],

@@ -213,7 +213,7 @@ impl Node {
         }
     }
 
-    /// Sends SIGTERM, then continues like [`Self::wait_for_exit`].
+    /// Sends SIGTERM and waits for the process to exit; see [`Self::wait_for_exit`].
     pub async fn terminate(&mut self, timeout: Duration) -> anyhow::Result<Option<ExitStatus>> {
         self.send_sigterm()?;
         self.wait_for_exit(timeout).await
@@ -234,7 +234,7 @@ impl Node {
         self.pause()?;
         let deadline = Instant::now() + PAUSE_TIMEOUT;
         while self.pid().is_some_and(has_running_thread) {
-            anyhow::ensure!(Instant::now() < deadline, "a thread did not stop in time");
+            anyhow::ensure!(Instant::now() < deadline, "timed out waiting for all server threads to pause");
             sleep(Duration::from_millis(1)).await;
         }
         work()?;

@@ -57,7 +57,8 @@ struct WriteCount {
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("old-crash");
     let mut spec = Cluster::specs(&plan.from, 1, scratch.path())?.remove(0);
-    // A client stops after a write without a response, so a busy machine must not cause one.
+    // Raise the write timeout: a client stops at its first timeout, which a busy machine could otherwise
+    // cause.
     spec.extra
         .push(("RNACOS_WRITE_TIMEOUT_MS".into(), "60000".into()));
     let mut node = Node::new(spec);
@@ -194,7 +195,7 @@ fn check_config(
     let Some(version) = written.times.clone().find(is_version) else {
         let text = text.unwrap_or_default();
         return Err(format!(
-            "was written {:?} times, and reads \"{text:.30}\"",
+            "was written {:?} times, but its content is \"{text:.30}\"",
             written.times
         ));
     };

@@ -199,8 +199,8 @@ impl YearSimulation {
         fs::rename(draft, &self.clock)
     }
 
-    /// Waits up to `timeout` until the data directory is within budget. Waits less after a day on which waiting did
-    /// not help.
+    /// Waits up to `timeout` until the data directory is within budget. The wait is shorter if the previous
+    /// day stayed over budget.
     async fn measure(&mut self, has_started: bool, timeout: Duration) -> anyhow::Result<()> {
         let (started, day) = (Instant::now(), self.day);
         let timeout = if self.folder.is_exceeded() {

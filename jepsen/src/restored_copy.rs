@@ -30,7 +30,7 @@ const STALE_MAJORITY_PERIOD: Duration = Duration::from_secs(3);
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("put-back");
     let mut cluster = Cluster::start_on_loopback(server, 3, scratch.path()).await?;
-    log_progress("copying the data directory of node 2, which then continues; stopping node 3");
+    log_progress("copying the data directory of node 2 and restarting it; stopping node 3");
     cluster.nodes[1].terminate(SHUTDOWN_TIMEOUT).await?;
     let (dir, copy) = (cluster.nodes[1].spec.data.clone(), scratch.path().join("copy"));
     copy_directory(&dir, &copy)?;

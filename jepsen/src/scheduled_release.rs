@@ -120,7 +120,7 @@ async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Re
     report.add_measurement("published by the next leader", by_next);
     let least = moments.len() / 10;
     report.require((least..=moments.len() - least).contains(&by_next), || {
-        "nearly all leaders were killed on the same side of the scheduled time".to_owned()
+        "the kills were nearly all before, or nearly all after, the scheduled publish".to_owned()
     });
     Ok(())
 }
@@ -169,7 +169,7 @@ async fn kill_at_scheduled_time(
     while other.get(&key, true).await != Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())) {
         anyhow::ensure!(
             killed.elapsed() < timeout,
-            "not published within {} s",
+            "the scheduled change was not published within {} s",
             timeout.as_secs()
         );
         sleep(POLL_INTERVAL).await;

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout};
 /// Directories of the SDKs that `tests/suites/sdk/run --prepare` builds.
 pub const SDKS: [&str; 3] = ["java2", "go", "python3"];
 
-/// Time limit for a command. The first one waits for the start of the program.
+/// Command timeout. It includes the startup time of the SDK process for the first command.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A notification of a listener or a subscriber.
@@ -164,7 +164,7 @@ fn read_sdk_output(output: ChildStdout, inbox: &Mutex<Inbox>) {
                 instances: line["hosts"].as_array().map(Vec::len),
             });
         } else if let Some(caller) = line["id"].as_u64().and_then(|id| inbox.pending.remove(&id)) {
-            // Fails if the call has timed out.
+            // The send fails if the caller has already timed out.
             drop(caller.send(line));
         }
     }

@@ -100,7 +100,7 @@ pub const BUGS: [Bug; 9] = [
 /// Message that a server with seeded bugs prints at its start.
 const SEEDED_BUGS_BANNER: &str = "built with seeded bugs";
 
-/// Parameters of the search.
+/// Parameters of the search for seeded bugs.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Bugs to look for; all if empty.

@@ -84,7 +84,7 @@ async fn fill_and_empty(
         let count = fill(&mut client, round).await?;
         anyhow::ensure!(count > 0, "round {round}: no config could be written");
         log_progress(format!(
-            "round {round} of {rounds}: {count} configs, then {} MiB are free",
+            "round {round} of {rounds}: wrote {count} configs, {} MiB free",
             volume.free_bytes()? >> 20
         ));
         if round.is_multiple_of(2) {

@@ -29,7 +29,7 @@ const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum duration of a write while a foreign node connects. It allows for a slow disk, but not for an election.
 const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 
-/// Runs all cases in the order given at the beginning of this file.
+/// Runs each scenario with an outdated, foreign or duplicated data directory.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("old-folders");
     let specs = Cluster::specs(server, 3, scratch.path())?;

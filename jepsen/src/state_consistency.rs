@@ -29,8 +29,8 @@ pub async fn divergence_metrics(address: SocketAddr) -> Option<(u64, f64)> {
     Some((number(DIFFERS_METRIC)? as u64, number(COMPARED_METRIC)?))
 }
 
-/// Checks a cluster without faults: every node must have compared itself after this call began, and found no
-/// difference.
+/// Checks a cluster without faults: every node must have compared its state digest with its peers after this
+/// call began, and found no difference.
 pub async fn check_consistency(addresses: &[SocketAddr], timeout: Duration, report: &mut Report) {
     let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let enough = started.as_secs_f64() + DETECTION_SECONDS;

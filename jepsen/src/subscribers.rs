@@ -37,7 +37,7 @@ pub struct Subscribers {
 struct Shared {
     addresses: Vec<SocketAddr>,
     stop: AtomicBool,
-    /// True once no list may be empty.
+    /// True once all clients have registered. From then on, an empty instance list is an error.
     all_there: AtomicBool,
     registered: AtomicUsize,
     reconnected: AtomicUsize,

@@ -50,11 +50,11 @@ pub struct Plan {
     pub from: PathBuf,
     /// Number of clients that write continuously and do not retry failed writes.
     pub writers: usize,
-    /// Writes per second of each of these clients.
+    /// Writes per second per writer.
     pub rate: f64,
     /// Number of clients that keep an instance registered over gRPC and subscribe to its service.
     pub clients: u32,
-    /// Duration of the load between two replacements.
+    /// Duration of the load between two node replacements.
     pub between: Duration,
     /// Multiplier for request timeouts on slow machines.
     pub patience: u32,
@@ -71,9 +71,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let subscribers = Subscribers::start(&addresses, plan.clients).await?;
     let mut replacements = Durations::default();
     let ways = [
-        ("new, feature level held", server, Some(PINNED_FEATURE_LEVEL)),
+        ("upgraded with a pinned feature level", server, Some(PINNED_FEATURE_LEVEL)),
         ("downgraded to the older version", plan.from.as_path(), None),
-        ("new", server, None),
+        ("upgraded", server, None),
     ];
     for (name, binary, setting) in ways {
         for node in &mut cluster.nodes {
@@ -251,7 +251,7 @@ struct ConfigPublisher {
 impl ConfigPublisher {
     async fn run(mut self) {
         for number in 1_u64.. {
-            // One more round after the end checks the nodes in their final state.
+            // Run one more round after the stop signal, to check the nodes in their final state.
             let is_last = self.stop.load(Ordering::Relaxed);
             self.change(number).await;
             if is_last {

@@ -155,7 +155,7 @@ impl Durations {
         self.0.len()
     }
 
-    /// The smallest value that is not exceeded by `percent` of the durations (nearest rank); zero if there are none.
+    /// Returns the given percentile (nearest-rank method); zero if there are no samples.
     #[must_use]
     pub fn percentile(&self, percent: usize) -> Duration {
         let mut sorted = self.0.clone();

@@ -201,7 +201,7 @@ fn concurrent_edits_lose_no_changes() {
     fs::write(dir.join("first"), text(1, 1)).expect("a file");
     fs::write(dir.join("theirs"), text(1, 2)).expect("a file");
     run(dir, &["config", "put", "app.yaml", "first"]);
-    // The other user publishes while the first one is editing.
+    // A second user publishes while the first user is editing.
     let other = format!(
         "cd {} && {} -e env config put app.yaml theirs && sed -i 's/a: 1/a: 9/'",
         dir.display(),

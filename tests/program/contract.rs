@@ -18,13 +18,14 @@ const RECORDED_RESULTS_PATH: &str = concat!(
     "/tests/fixtures/released/f9e5643.commands.txt"
 );
 
-/// The deliberate differences from version 0.4: the case, and what it does now. With `--json`, only its exit code is compared.
+/// The deliberate differences from version 0.4: each case with its current result. With `--json`, only its
+/// exit code is compared.
 const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
-    // A display name is not an ID.
+    // A namespace's display name is not accepted as its ID.
     ("config put a.yaml one -n Production --dry-run", "1 nothing"),
-    // No approval rule is relaxed.
+    // The command fails because it would not relax any approval rule.
     ("namespace approvals prod 0 --of-group sandbox", "1 nothing"),
-    // These succeed again, as in version 0.3.
+    // The following commands succeed again, as in version 0.3.
     (
         "config history b.yaml -n prod",
         "0 VERSION|WHEN (UTC)|WHAT|WHO|RELEASE|WHY",
@@ -37,7 +38,7 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
     ("prompt rm absent", "0 text"),
     ("skill rm absent", "0 text"),
     ("skill push nightly", "0 text"),
-    // Version 0.4 rejected these.
+    // Version 0.4 rejected the following commands.
     ("role add ROLE_ADMIN bob", "0 text"),
     ("changes $ANN", "0 WHEN (UTC)|WHO|WHAT|TO WHAT"),
 ];
@@ -145,7 +146,7 @@ fn commands_keep_contract_of_version_0_4() {
 }
 
 #[test]
-fn every_command_has_case_and_accepts_json() {
+fn every_command_has_contract_case_and_accepts_json_flag() {
     for (command, help) in help_of_all_commands(&binary_path()) {
         if help.contains("\nCommands:") && command != "backup" {
             continue;

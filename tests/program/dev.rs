@@ -1,4 +1,5 @@
-//! `rnacos dev`, as the tests of an application use it. The examples of its page are run by `tests/suites/dev-server`.
+//! Tests `rnacos dev` as application test suites use it. `tests/suites/dev-server` runs its documented
+//! examples.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};

@@ -24,7 +24,7 @@ use site::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
 
 const SOURCE_NAMESPACE: &str = "source";
 
-/// Results by kind and operation, and those that contradict `domain::kinds`.
+/// Test results by object kind and operation, and any mismatches with `domain::kinds`.
 #[derive(Default)]
 struct ResultTable {
     cells: Vec<(StoredKind, &'static str, String)>,

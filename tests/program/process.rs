@@ -1,4 +1,4 @@
-//! The server as a process with a log, as an operator runs it.
+//! Tests the log output of the server when it runs as a separate process.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -120,7 +120,7 @@ fn first_start_has_no_warnings_and_rejected_connections_are_logged() {
         ("RNACOS_PARAM_CHECK", "false"),
         ("RNACOS_LOG_FORMAT", "TEXT"),
     ]);
-    // These depend on the machine of the test.
+    // Ignore warnings that depend on the test machine.
     let is_of_machine = |line: &&str| line.contains("open file limit") || line.contains("MiB of memory");
     let mut lines = node.seen.lines().filter(|line| !is_of_machine(line));
     assert!(

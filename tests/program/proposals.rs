@@ -146,7 +146,7 @@ async fn script_publishes_unchanged_own_or_approved_proposal() {
     site.door.close().await;
 }
 
-/// `script` of util-linux gives the command a terminal.
+/// Uses `script` from util-linux to run the command in a pseudo-terminal.
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn terminal_shows_proposal_and_prompts() {

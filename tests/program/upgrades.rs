@@ -233,7 +233,7 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
 }
 
 #[test]
-fn never_usable_password_does_not_block_access() {
+fn invalid_configured_password_does_not_block_access() {
     let unpacked = unpack(RELEASE);
     let dir = unpacked.path().join("one");
     let long = "x".repeat(73);

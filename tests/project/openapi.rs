@@ -272,7 +272,7 @@ fn operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) -> Value 
     operation
 }
 
-/// The document as it should be.
+/// The expected content of docs/openapi.json.
 static DOCUMENT: LazyLock<String> = LazyLock::new(generate_document);
 
 /// Generates the document with one path or schema per line, so that diffs are easy to review.
@@ -323,7 +323,7 @@ fn openapi_document_is_up_to_date() {
     );
 }
 
-/// Generators change the case of IDs, so IDs must differ in more than that.
+/// Client generators change the case of operation IDs, so IDs must be unique case-insensitively.
 #[test]
 fn operation_ids_are_unique() {
     let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");

@@ -471,7 +471,7 @@ fn host_target_triple() -> String {
     line.expect("rustc names its host").to_owned()
 }
 
-/// True for test files. These may use modules above the ones that they test.
+/// True for test files. Tests may import modules from higher layers.
 fn is_test(file: &Path) -> bool {
     file.components().any(|part| part.as_os_str() == "tests") || file.ends_with("tests.rs")
 }

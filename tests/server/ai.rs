@@ -20,7 +20,7 @@ fn form(fields: &[(&str, &str)]) -> String {
     Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
-/// Returns the `response_data` field of a successful response.
+/// Returns the `data` field of a successful response.
 fn response_data(answer: &HttpResponse) -> Value {
     assert_eq!(answer.status, 200, "{answer:?}");
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");

@@ -13,10 +13,11 @@ const ADMIN_MCP_PATH: &str = "/nacos/v3/admin/ai/mcp";
 const CLIENT_MCP_PATH: &str = "/nacos/v3/client/ai/mcp";
 const ENDPOINTS_PATH: &str = "/nacos/v3/client/ai/mcp/endpoints";
 const AGENTS_PATH: &str = "/nacos/v3/admin/ai/a2a";
-/// The only instance of the service `payment_service_ref`.
+/// The only instance of the service `payment`.
 const PAYMENT_INSTANCE_IP: &str = "10.0.0.1";
 
-/// A server with the service `payment_service_ref`, an administrator, and the user dana, who has only the given permission.
+/// A server with the service `payment`, an administrator, and the user dana, who has only the given
+/// permission.
 struct PermissionFixture {
     door: TestServer,
     admin: String,

@@ -58,7 +58,7 @@ impl AiClient<'_> {
         self.send(verb, path, &[&fields, more].concat()).await
     }
 
-    /// The addresses in the service of a version.
+    /// Returns the endpoint addresses that are registered for a version.
     async fn addresses(self, version: &str) -> Vec<String> {
         let service = format!("mcp-endpoints@@pay::{version}");
         let answer = self
@@ -372,7 +372,7 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         .request_data("GET", "mcp", &[("mcpName", "pay"), ("version", "2")])
         .await;
 
-    // In the year 2096.
+    // The scheduled time is in 2096, so it is never reached.
     let [first, second] = [[("atMs", "4000000000000")], [("atMs", "4000000001000")]];
     assert_eq!(
         admin.release("PUT", "mcp", "4", "10.0.0.4", &first).await.status,

@@ -193,7 +193,7 @@ async fn invalid_parameters_are_reported_and_change_nothing() {
         for case in &row.cases {
             for request in query_and_form_requests(row.verb, row.path, case.input.as_bytes()) {
                 let answer = send(&server, &request).await;
-                // Some errors from Nacos filters are plain text; in API v3, only those of one route.
+                // Some errors from Nacos filters are plain text. In API v3 this applies to only one route.
                 let is_v3 = row.path.starts_with("/v3/");
                 let text = if is_v3 { case.text.trim_end() } else { &case.text };
                 assert_error_response(&row, &case.input, &answer, case.status, text);

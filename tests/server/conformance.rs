@@ -38,7 +38,7 @@ macro_rules! suite {
     };
 }
 
-/// Minimum percentages of the scored cases that must agree.
+/// Minimum percentages of the scored cases whose responses must match Nacos.
 const LENIENT_MATCH_PERCENT_MIN: usize = 97;
 const STRICT_MATCH_PERCENT_MIN: usize = 90;
 
@@ -129,7 +129,7 @@ impl Node {
     }
 }
 
-/// Number of cases that agree.
+/// Number of cases whose responses match the Nacos recordings.
 #[derive(Default)]
 struct Score {
     scored: usize,

@@ -124,7 +124,7 @@ impl CopyFixture {
             .await
     }
 
-    /// Returns the `response_data` field of the response. The API also reports rejections with status 200.
+    /// Returns the `data` field of the response. The API also reports rejections with status 200.
     async fn request_data(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Value {
         response_data(path, &self.send(method, path, fields).await)
     }
@@ -177,7 +177,7 @@ impl CopyFixture {
         );
     }
 
-    /// Publishes the newest row of the history of `to` in `to`.
+    /// Republishes the newest history entry of the config in the namespace `to`.
     async fn roll_back(&self) {
         let rows = [config_key_params("to"), vec![("pageNo", "1"), ("pageSize", "1")]].concat();
         let rows = self.request_data("GET", "/v3/admin/cs/history/list", &rows).await;

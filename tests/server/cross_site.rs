@@ -32,7 +32,7 @@ async fn cross_site_writes_are_rejected() {
             "host: a:8848; origin: https://tools.example; sec-fetch-site: cross-site",
             200,
         ),
-        // Behind reverse proxies.
+        // Requests that arrive through a reverse proxy.
         (
             "host: a:8848; origin: https://nacos.example; sec-fetch-site: same-origin",
             200,

@@ -294,7 +294,7 @@ async fn resolver_gets_all_responses_under_pressure() {
 }
 
 #[tokio::test]
-async fn console_gets_dns_name_or_reason_for_none() {
+async fn console_gets_dns_name_or_reason_it_is_unavailable() {
     let port = Port::free();
     let server = TestServer::open(&[
         CONSOLE_AUTH_DISABLED,

@@ -326,7 +326,7 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
             visible_instances(&server, "db").await == [(1, there)]
         })
         .await;
-        // This still holds after more sync passes.
+        // The instances stay unchanged after additional sync passes.
         for mark in [1, 2] {
             wait_for_service_sync_pass(&server, &nacos, mark + there as u16 * 10).await;
         }

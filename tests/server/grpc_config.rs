@@ -256,7 +256,7 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
     node.stop().await;
 }
 
-/// Dubbo publishes its mapping of interfaces to applications in this way.
+/// Dubbo uses create-if-absent to publish its interface-to-application mapping.
 #[tokio::test]
 async fn concurrent_create_if_absent_has_one_winner() {
     let node = Node::start().await;

@@ -83,8 +83,8 @@ async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
         )
     };
     let mut socket = TcpStream::connect(server.address()).await.unwrap();
-    // This is sent twice on one connection, with an ordinary request in between. The server must recognise the
-    // beginning of each request.
+    // A long request line is sent twice on one connection, with an ordinary request in between. The server
+    // must recognise the beginning of each request.
     for length in [900_000, 100_000] {
         socket.write_all(line("POST", length).as_bytes()).await.unwrap();
         let answer = read_response(&mut socket).await;
@@ -158,8 +158,8 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
     server.close().await;
 }
 
-/// Dubbo publishes its mapping of interfaces to applications in this way. `casMd5: 0` means that no mapping exists
-/// yet.
+/// Dubbo uses compare-and-set to publish its interface-to-application mapping. `casMd5: 0` means that no
+/// mapping exists yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn cas_md5_of_absent_content_writes_once() {
     let server = TestServer::open(&[]).await;
@@ -183,7 +183,7 @@ async fn cas_md5_of_absent_content_writes_once() {
     server.close().await;
 }
 
-/// The format of `curl -F`, PowerShell's `-Form` and Postman's "form-data".
+/// Multipart forms are sent by `curl -F`, PowerShell's `-Form` and Postman's "form-data".
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_accepts_multipart_forms() {
     let server = TestServer::open(&[]).await;
@@ -259,7 +259,7 @@ async fn malformed_requests_are_rejected_with_message() {
         assert!(answer.body.contains(word), "{status}: {:?}", answer.body);
         assert_eq!(answer.header("connection"), Some("close"));
     }
-    // Config content that looks like such a response must be returned unchanged.
+    // Config content that looks like an HTTP error response must be returned unchanged.
     let content = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
     let encoded = content.replace(' ', "%20").replace("\r\n", "%0D%0A");
     assert_eq!(

@@ -133,7 +133,8 @@ async fn send_grpc_request(stream: TlsStream<TcpStream>) -> Result<String, h2::E
     Ok(status)
 }
 
-/// Nodes need no certificate on the gRPC port. Clients that use their server name still do.
+/// Peers need no client certificate on the gRPC port, but a client cannot bypass the check by sending the
+/// peers' TLS server name.
 #[tokio::test(flavor = "multi_thread")]
 async fn grpc_port_requires_client_certificate_for_any_server_name() {
     let dir = tempfile::tempdir().expect("a folder");
@@ -158,7 +159,8 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
             match (is_accepted, name, &answer) {
                 (true, _, Ok(status)) => assert!(!status.contains("CA_FILE"), "{name}, {own:?}: {status}"),
                 (false, "rnacos", Ok(status)) => assert!(status.starts_with("16 "), "{own:?}: {status}"),
-                // The reason can be lost: a client may still be sending when the server closes the connection.
+                // The rejection reason may not arrive: a client may still be sending when the server closes
+                // the connection.
                 (false, _, Err(_refused)) => {}
                 _ => panic!("{name}, {own:?}: {answer:?}"),
             }

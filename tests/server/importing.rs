@@ -234,7 +234,7 @@ async fn uploaded_transfer_file_is_imported() {
         wait_for_job(&server).await
     };
     let done = upload(&file).await;
-    // No Nacos client could request this name.
+    // This Data ID is rejected, because no Nacos client could request it.
     assert_eq!(
         items_with_outcome(&done, "refused"),
         ["config public/DEFAULT_GROUP/中文.yaml"],

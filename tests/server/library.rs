@@ -93,7 +93,7 @@ mod version_0_2 {
 
     use super::{free_port_settings, publish_and_read};
 
-    // These read or change process-wide state, so only their signatures are checked here.
+    // These functions read or change process-wide state, so only their signatures are checked here.
     const _: fn() -> Result<Invocation, Refusal> = settings::from_process;
     const _: fn(&str, LogFormat) -> Result<telemetry::Guard, String> = telemetry::start;
 

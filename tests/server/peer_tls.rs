@@ -269,7 +269,7 @@ async fn cluster_token_is_rotated_node_by_node() {
         }
         assert_replicates(&one, &other, &content).await;
         if number > 1 {
-            // Both know the new token, so both use it.
+            // Both nodes now have the new token, so both use it.
             for server in [&one, &other] {
                 wait_until("the new token is used", async || {
                     !member_status_contains(server, "uses the old cluster token").await

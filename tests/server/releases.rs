@@ -256,7 +256,7 @@ async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
         "role=of-tess&resource=prod:*:*&action=r",
     )
     .await;
-    // In the year 2096.
+    // The scheduled time is in 2096, so it is never reached.
     let timed =
         |namespace, at_ms: i64| json!({"changes": [change(namespace, "a", Some("1"))], "atMs": at_ms});
     let own = site.try_release(&tess, &timed("test", 4_000_000_000_000)).await.1["proposal"].take();

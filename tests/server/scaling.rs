@@ -264,7 +264,7 @@ async fn leadership_transfers_to_requested_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn add_explains_joining_and_creates_no_member() {
+async fn cluster_add_prints_join_instructions_without_adding_member() {
     let cluster = Cluster::start_with_voters(1, Tuning::default()).await;
     let address = cluster.peer_address();
     let add = |id, address: &str| ClusterAction::Add {

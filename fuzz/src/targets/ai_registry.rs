@@ -19,7 +19,7 @@ use crate::input::Input;
 /// Version strings that exercise the ordering rules.
 const VERSIONS: [&str; 6] = ["0.0.1", "1.0.0", "1.0.0-rc.1", "1.0.10", "1.0.9", "x"];
 
-/// Checks the guarantees of this module.
+/// Checks the life cycle invariants of prompts and skills, and the parsing of client JSON.
 pub fn check(data: &[u8]) {
     if let Ok(object) = serde_json::from_slice::<Object>(data) {
         check_client_json(&object);

@@ -19,7 +19,7 @@ use crate::input::Input;
 /// Memory allowed in addition to the input: twice a manifest of the maximum length, plus buffers.
 const OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
 
-/// Checks the guarantees of this module.
+/// Checks that intact backups round-trip and corrupt backups are rejected.
 pub fn check(data: &[u8]) {
     let dir = super::temp_dir();
     let path = dir.path().join("a.backup");

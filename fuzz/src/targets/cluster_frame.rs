@@ -4,7 +4,7 @@
 //! * A generated message round-trips, or is rejected if it is inconsistent: entries that are damaged or not linked, or
 //!   memberships whose voters are not members.
 //! * If bits of a frame are flipped or the frame is truncated, the decoded entries are still entries that were sent.
-//! * The memory stays within the multiple of the input that protobuf needs for its smallest elements.
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding.
 
 use bytes::BytesMut;
 use engine::cluster::{decode, encode};
@@ -21,7 +21,7 @@ const MEMORY_PER_INPUT_BYTE_MAX: usize = 160;
 /// Size of a frame's length prefix.
 const LENGTH_PREFIX_BYTES: usize = 4;
 
-/// Checks the guarantees of this module.
+/// Checks that Raft frames decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
     let decoded = assert_memory_limit(
         "a frame",

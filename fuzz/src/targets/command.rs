@@ -3,7 +3,7 @@
 //! * Any bytes decode to an error, or to an envelope that round-trips, except for its feature level, since a server
 //!   writes its own. All keys in it can be stored and round-trip.
 //! * A generated command round-trips.
-//! * The memory stays within the multiple of the input that protobuf needs for its smallest elements.
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding.
 
 mod naming;
 
@@ -24,14 +24,14 @@ use raft::{Boot, Incarnation, NodeId};
 use crate::alloc::assert_memory_limit;
 use crate::input::Input;
 
-/// Maximum memory per byte of input. An empty element of a list has two bytes and takes up to 216 in memory. A
-/// growing list exists twice while it is copied.
+/// Maximum memory per byte of input. An empty element of a list has two bytes and takes up to 216 in memory.
+/// Reallocating a list briefly needs both the old and the new buffer.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 384;
 
 /// Number of kinds of commands.
 const COMMAND_KIND_COUNT: usize = 12 + naming::NAMING_COMMAND_KIND_COUNT;
 
-/// Checks the guarantees of this module.
+/// Checks that log commands decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     let mut enveloped = vec![ENVELOPE_VERSION];

@@ -11,14 +11,14 @@ use super::temp_dir;
 /// The `index` file of a node with log 1 and no snapshot: an eight-byte header, then the message.
 const INDEX_FILE_BYTES: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 4, 0x0a, 2, 8, 1];
 
-/// Checks the guarantees of this module.
+/// Checks that reading an r-nacos log with arbitrary content does not panic.
 pub fn check(data: &[u8]) {
     let dir = temp_dir();
     let log = [&[0; 4_096][..], data].concat();
     for (name, content) in [("db_lock", &[][..]), ("index", INDEX_FILE_BYTES), ("log_1", &log)] {
         fs::write(dir.path().join(name), content).expect("a file");
     }
-    // An error is one of the two allowed results.
+    // Errors are allowed; only a panic fails the check.
     drop(read_data_dir(dir.path(), &mut |_| Ok(())));
 }
 

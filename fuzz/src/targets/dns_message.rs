@@ -27,7 +27,7 @@ const MEMORY_BYTES_MAX: usize = 128 << 10;
 struct DnsFixture {
     zone: Zone,
     registry: Registry,
-    /// UDP response budgets in which the budget of [`CLIENT_ADDRESS`] is exhausted.
+    /// UDP rate limits in which [`CLIENT_ADDRESS`] has exhausted its budget.
     spent: AddressRateLimits,
 }
 
@@ -35,7 +35,7 @@ thread_local! {
     static DNS_FIXTURE: RefCell<DnsFixture> = RefCell::new(DnsFixture::new());
 }
 
-/// Checks the guarantees of this module.
+/// Checks that any DNS message is dropped or gets a well-formed response of bounded size.
 pub fn check(data: &[u8]) {
     DNS_FIXTURE.with_borrow_mut(
         |DnsFixture {

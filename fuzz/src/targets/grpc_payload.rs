@@ -30,7 +30,7 @@ const PAYLOAD_EXPANSION_MAX: usize = 64;
 /// Additional memory that is allowed for any input.
 const FIXED_OVERHEAD_BYTES: usize = 4 << 10;
 
-/// Checks the guarantees of this module.
+/// Checks gRPC framing, payload decoding and JSON parsing with arbitrary bytes.
 pub fn check(data: &[u8]) {
     check_frame_stream(data);
     check_payload(data);
@@ -122,7 +122,7 @@ fn check_json_messages(text: &[u8]) {
         ServiceQueryRequest SubscribeServiceRequest ServiceListRequest NamingFuzzyWatchRequest
         NamingFuzzyWatchSyncRequest NamingFuzzyWatchChangeNotifyRequest InstanceResponse ServiceListResponse
     }
-    // The last digit of a number with a decimal point may change.
+    // Floating-point values may not round-trip exactly.
     check_serializes::<InstanceRequest<'_>>(text);
     check_serializes::<PersistentInstanceRequest<'_>>(text);
     check_serializes::<BatchInstanceRequest<'_>>(text);

@@ -17,7 +17,7 @@ use crate::input::Input;
 /// Memory allowed in addition to the payload: the shared header of `Bytes`.
 const OVERHEAD_BYTES: usize = 128;
 
-/// Checks the guarantees of this module.
+/// Checks that log records round-trip and that bit flips are detected.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     check_generated_record(data);
@@ -58,7 +58,7 @@ fn check_generated_record(data: &[u8]) {
     let mut followed = record.clone();
     followed.extend_from_slice(input.rest());
     assert_eq!(codec::decode_slice(&followed), Ok((entry, record.len())));
-    // Flips all bits of a short record; of a long one those of the header and every tenth of the rest.
+    // Flip every bit of a short record. In a long record, flip all header bits and every tenth remaining bit.
     let step = if record.len() <= 64 { 1 } else { 10 };
     let header = 0..8 * HEADER_BYTES;
     let payload = (8 * HEADER_BYTES..8 * record.len()).step_by(step);

@@ -22,7 +22,7 @@ const FIELDS_END: usize = 136;
 /// Maximum number of flipped bits in a slot. At this length its crc32 detects every change of fewer than six bits.
 const BIT_FLIPS_MAX: usize = 3;
 
-/// Checks the guarantees of this module.
+/// Checks that the newest valid slot is selected and that corrupt slots are detected.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     check_generated_file(data);

@@ -12,7 +12,7 @@ use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId};
 
 use crate::input::Input;
 
-/// Checks the guarantees of this module.
+/// Checks the validation and round-tripping of config keys, gray rules and MD5 digests.
 pub fn check(data: &[u8]) {
     let mut input = Input::new(data);
     let texts: Vec<String> = (0..4).map(|_| input.read_string()).collect();

@@ -1,7 +1,7 @@
 //! `engine::discovery::wire`: frames between registries, including forwarded requests.
 //!
 //! * Any bytes give an error, a message of an unknown kind, or a message that encodes to a frame with the same meaning.
-//! * The memory stays within the multiple of the input that protobuf needs for its smallest elements. Large frames have
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding. Large frames have
 //!   a lower limit, which that module tests itself: a change takes about 200 bytes, and as few as two on the wire.
 
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use engine::discovery::{InstanceOperation, OperationKind, OperationResult};
 
 use crate::alloc::assert_memory_limit;
 
-/// Maximum memory per byte of input: an empty change, twice while its list grows, and the value into which it is
-/// converted.
+/// Maximum memory per input byte. It covers an empty change, its copy during list reallocation, and the
+/// converted value.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 640;
 
-/// Checks the guarantees of this module.
+/// Checks that registry frames decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
     let frame = Bytes::copy_from_slice(data);
     let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * data.len() + (4 << 10);

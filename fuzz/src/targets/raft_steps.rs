@@ -29,7 +29,7 @@ const STEPS_MAX: usize = 600;
 
 const OWN_ID: NodeId = NodeId(1);
 
-/// Checks the guarantees of this module.
+/// Drives one Raft node with actions derived from the input, and checks its safety invariants.
 pub fn check(data: &[u8]) {
     let mut input = Input::new(data);
     let mut node = Node::new(&mut input);

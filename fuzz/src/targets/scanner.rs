@@ -18,7 +18,7 @@ const BATCHES_MAX: usize = 12;
 /// An operation in this test: keyspace, key, value, and whether it is a removal.
 type Operation = (u64, Vec<u8>, Vec<u8>, bool);
 
-/// Checks the guarantees of this module.
+/// Checks the journal scanner against a reference reader, and on corrupted journals.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     check_generated_journal(data);

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use engine::settings::{Loaded, Mistakes, read};
 
-/// Checks the guarantees of this module.
+/// Checks that parsing a settings file is deterministic and that secrets are not printed.
 pub fn check(data: &[u8]) {
     let found = read_file(data);
     let again = read_file(data);

@@ -13,7 +13,7 @@ use crate::input::Input;
 /// Memory allowed in addition to the input: all files, and a vector that grows by doubling.
 const UNPACKING_BYTES: usize = 3 * UNPACKED_BYTES_MAX;
 
-/// Checks the guarantees of this module.
+/// Checks that unpacking a skill archive respects the size and path limits, and that skills round-trip.
 pub fn check(data: &[u8]) {
     unpack(data);
     let mut input = Input::new(data);

@@ -24,7 +24,7 @@ struct SnapshotReadResult {
     is_whole: bool,
 }
 
-/// Checks the guarantees of this module.
+/// Checks that intact snapshots round-trip and corrupt snapshots end with an error.
 pub fn check(data: &[u8]) {
     let found = assert_memory_limit("a snapshot", 8 * data.len() + OVERHEAD_BYTES, || {
         read_snapshot(data)

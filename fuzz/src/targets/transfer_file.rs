@@ -11,13 +11,13 @@ use crate::alloc::assert_memory_limit;
 /// Maximum memory per byte of input: each version of a config becomes a change with all its attributes.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 1_024;
 
-/// Checks the guarantees of this module.
+/// Checks that a transfer file is parsed in bounded memory and that its items round-trip through JSON.
 pub fn check(data: &[u8]) {
     let with_head = [MAGIC, data].concat();
     for file in [data, &with_head] {
         let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * file.len() + (64 << 10);
         let mut items = Vec::new();
-        // An error is one of the two allowed results.
+        // Parse errors are allowed; only a panic or excessive memory usage fails the check.
         drop(assert_memory_limit("a transfer file", bytes_max, || {
             read_transfer(file, &mut |found| {
                 items.extend(match found {
@@ -30,7 +30,7 @@ pub fn check(data: &[u8]) {
         for item in items {
             let json = serde_json::to_vec(&item).expect("an item has a form in JSON");
             let again: Item = serde_json::from_slice(&json).expect("and is read from there");
-            // The last digit of a weight may differ.
+            // Skip instances: a floating-point weight may not round-trip exactly.
             if !matches!(item, Item::Instance(_)) {
                 assert_eq!(again, item);
             }

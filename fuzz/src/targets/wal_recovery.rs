@@ -35,7 +35,7 @@ const BATCH_ENTRIES: u64 = 3;
 /// Maximum number of corruptions in one directory.
 const CORRUPTIONS_MAX: usize = 3;
 
-/// Checks the guarantees of this module.
+/// Corrupts a data directory as the input specifies, opens it twice, and checks the recovered data.
 pub fn check(data: &[u8]) {
     ignore_third_party_panics();
     let mut input = Input::new(data);
@@ -147,7 +147,7 @@ impl DataDirImage {
         OpenOutcome::Healthy { last }
     }
 
-    /// Checks that the log is a part of what was written.
+    /// Checks that the recovered log contains only entries that were written.
     fn assert_log_is_prefix(&self, opened: &OpenedStorage) {
         let (base, last) = (opened.recovered.base, opened.recovered.last);
         assert_eq!(opened.identity.id, NodeId(1));
@@ -512,7 +512,8 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    /// A check that accepts every rejection would never fail. So undamaged directories must open.
+    /// Intact directories must open. Otherwise a storage layer that rejects everything would pass this
+    /// target.
     #[test]
     fn undamaged_directory_is_healthy_and_complete() {
         for image in data_dir_images() {

@@ -201,7 +201,7 @@ struct Search<'a> {
     previous: Vec<usize>,
     /// Index of each operation's return event; 0 if it has none.
     return_of: Vec<usize>,
-    /// For each delete with an unknown outcome, the one that was invoked before it.
+    /// For each delete with an unknown outcome, the previous delete with an unknown outcome.
     delete_before: Vec<Option<usize>>,
     /// Number of operations with a known outcome that are not yet linearized.
     required: usize,

@@ -112,7 +112,7 @@ impl Registers {
         }
     }
 
-    /// Returns the register for one more operation.
+    /// Returns the register to use for the next operation.
     fn next_register(&self, slot: usize) -> u32 {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         let slot = slot % REGISTERS;

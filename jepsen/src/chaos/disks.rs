@@ -88,7 +88,7 @@ impl Disks {
             .try_for_each(|place| self.disks[*place].fill(left_bytes))
     }
 
-    /// Frees the space again.
+    /// Frees the disk space that [`Self::fill`] allocated.
     pub fn free_space(&self, places: &[usize]) -> anyhow::Result<()> {
         for place in places.iter().filter(|place| self.has_power(**place)) {
             self.disks[*place].free_space()?;

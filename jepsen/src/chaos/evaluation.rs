@@ -82,7 +82,7 @@ pub(super) fn check_fault_coverage(
     });
 }
 
-/// Checks every register.
+/// Checks the history of every register for linearizability.
 pub(super) fn check_history(history: &History, report: &mut Report) {
     let operations = history.operations();
     let findings = checker::check(&operations);
@@ -93,7 +93,7 @@ pub(super) fn check_history(history: &History, report: &mut Report) {
                 report.add_violation(format!("register {key} is not linearizable: {what}"))
             }
             CheckResult::Undecided => {
-                report.mark_inconclusive(format!("register {key}: too many unknown outcomes to decide"))
+                report.mark_inconclusive(format!("register {key}: too many unknown outcomes to determine linearizability"))
             }
         }
     }

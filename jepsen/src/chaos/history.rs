@@ -36,7 +36,7 @@ pub enum OperationResult {
     Value(u32),
     /// The write, delete or compare-and-set was applied.
     Applied,
-    /// The compare-and-set found another value.
+    /// The compare-and-set failed because the current value was not the expected value.
     Mismatch,
     /// The operation may have been applied at any time after its invocation.
     Unknown,

@@ -33,7 +33,7 @@ const WARM_UP: Duration = Duration::from_secs(2);
 /// The components that faults affect, and the history that records the faults.
 #[derive(Debug)]
 pub struct FaultTargets<'a> {
-    /// The servers.
+    /// The cluster under test.
     pub cluster: &'a mut Cluster,
     /// The network links between the servers.
     pub network: &'a mut Network,

@@ -247,7 +247,7 @@ fn create_namespaces(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result
     Ok(holders)
 }
 
-/// `unshare` has created the namespace once its process is in a different one than this process.
+/// Waits until the `unshare` process has entered its new network namespace.
 fn wait_for_namespace(pid: u32) -> anyhow::Result<()> {
     let own = std::fs::read_link("/proc/self/ns/net")?;
     let deadline = Instant::now() + Duration::from_secs(5);

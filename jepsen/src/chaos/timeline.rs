@@ -13,7 +13,7 @@ const PAGE_TEMPLATE: &str = include_str!("timeline.html");
 /// Placeholder for the data.
 const DATA_PLACEHOLDER: &str = "/*DATA*/null";
 
-/// Writes the page.
+/// Writes the history as an HTML timeline.
 pub fn write(
     out: &mut impl Write,
     title: &str,

@@ -48,7 +48,7 @@ pub enum Fault {
     Damage(Corruption, PathBuf),
     /// The server has no permission to access this file or directory.
     Unreadable(PathBuf),
-    /// This file does not belong to the server.
+    /// An unexpected file that the server did not create.
     Stray(PathBuf),
     /// A system call fails.
     Failing(SyscallSite, Errno),
@@ -76,7 +76,7 @@ pub enum Corruption {
 pub struct SyscallSite {
     /// Name of the call.
     pub call: String,
-    /// The file or directory that it uses; `None` for any.
+    /// The file or directory that the call accesses; `None` for any.
     pub path: Option<PathBuf>,
     /// The call's 1-based position among the matching calls of one thread. strace counts calls per thread.
     pub number: u32,

@@ -34,7 +34,7 @@ const CORRUPTION_KEYWORDS: [&str; 8] = [
 /// The observed behaviour in one case.
 #[derive(Debug, Clone, Default)]
 pub struct Observation {
-    /// The starts of the node.
+    /// Each attempt to start the node, in order.
     pub starts: Vec<StartAttempt>,
     /// False if the node never made the system call that should have failed.
     pub fault_happened: bool,
@@ -89,7 +89,7 @@ pub enum ProcessOutcome {
 /// A run of `rnacos recover inspect`.
 #[derive(Debug, Clone)]
 pub struct Inspection {
-    /// True if the command exited in time.
+    /// True if the command exited before the timeout.
     pub has_ended: bool,
     /// Output of the command.
     pub said: String,
@@ -193,7 +193,7 @@ fn check_transient_fault(
         _ if non_info_lines(&first.said).any(|line| line.contains(cause)) => {
             Ok("reported the cause, served afterwards")
         }
-        _ => Err(format!("the failed start does not mention \"{cause}\": {first}")),
+        _ => Err(format!("the startup error does not mention \"{cause}\": {first}")),
     }
 }
 
@@ -248,7 +248,7 @@ fn check_single_node(
         }
         if seen.starts.iter().any(|start| start.end == ProcessOutcome::Runs) {
             return Err(format!(
-                "the node served requests, but refuses to after a restart: {last}"
+                "the node served requests before the restart, but not after it: {last}"
             ));
         }
         if !reports_corruption(&last.said) {

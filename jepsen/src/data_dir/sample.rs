@@ -95,7 +95,7 @@ impl ExpectedResponse {
 pub struct Sample {
     /// The other nodes and their data directories.
     pub others: Vec<(NodeSpec, DataDirImage)>,
-    /// The last node.
+    /// The node into which faults are injected.
     pub spec: NodeSpec,
     image: DataDirImage,
     /// Requests for all configs, including a deleted one.
@@ -250,7 +250,7 @@ async fn wait_for_fsync_position(client: &mut Client, dir: &Path) -> anyhow::Res
         }
         anyhow::ensure!(
             Instant::now() < deadline,
-            "the mark has not reached entry {last:?}"
+            "the recorded fsync position has not reached entry {last:?}"
         );
         sleep(POLL_INTERVAL).await;
     }

@@ -348,8 +348,8 @@ impl CaseRunner {
         Ok(start)
     }
 
-    /// Restores all data directories, and starts the other nodes. They would detect it if only one node had an older
-    /// directory.
+    /// Restores all data directories, and starts the other nodes. Restoring only one directory would be
+    /// detected as an outdated copy.
     fn set_up_case(&mut self, image: &DataDirImage) -> anyhow::Result<()> {
         self.configs.clone_from(&self.sample.configs);
         for (other, (spec, image)) in self.others.iter_mut().zip(&self.sample.others) {

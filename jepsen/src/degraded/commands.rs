@@ -33,7 +33,7 @@ enum CommandKind {
     PutBack,
 }
 
-/// One command for one node.
+/// A CLI command to test against one node.
 #[derive(Clone, Copy, Debug)]
 struct Case {
     verb: CommandKind,

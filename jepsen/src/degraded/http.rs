@@ -88,7 +88,7 @@ pub(super) async fn check_http(trial: &Trial, target: &Target) {
 fn check_stale_node_rejects_write(target: &Target, is_written: bool) -> anyhow::Result<()> {
     anyhow::ensure!(
         !is_written || target.state == State::Current,
-        "acknowledged by a node that is {}",
+        "the write was acknowledged by a node in state {}",
         target.state.label()
     );
     Ok(())
@@ -110,7 +110,7 @@ async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
     };
     anyhow::ensure!(
         is_allowed,
-        "node {}, which is {}, returned {answer:?} for {key}",
+        "node {} (state: {}) returned {answer:?} for {key}",
         target.node + 1,
         target.state.label()
     );
@@ -140,7 +140,7 @@ async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
     };
     anyhow::ensure!(
         is_allowed,
-        "node {}, which is {}, returned {answer:?}",
+        "node {} (state: {}) returned {answer:?}",
         target.node + 1,
         target.state.label()
     );

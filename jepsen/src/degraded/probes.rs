@@ -48,7 +48,7 @@ pub(super) async fn check_probes(trial: &Trial, target: &Target) {
         let verdict = match answer.is_ok() == must_pass {
             true => Ok(()),
             false => Err(anyhow::anyhow!(
-                "node {}, which is {}, returned {answer:?}",
+                "node {} (state: {}) returned {answer:?}",
                 target.node + 1,
                 target.state.label()
             )),

@@ -55,7 +55,7 @@ fn flip_bit(tables: &Path) -> anyhow::Result<()> {
             return Ok(fs::write(path, bytes)?);
         }
     }
-    anyhow::bail!("no table in {} has the marker", tables.display())
+    anyhow::bail!("no table file in {} contains the marker config", tables.display())
 }
 
 pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
@@ -63,13 +63,13 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     let status = bed.run_admin_command(intact, &["cluster", "status"]).await?.text;
     anyhow::ensure!(
         status.contains("runbooks/members-corrupt.md"),
-        "the status does not mention the runbook: {status}"
+        "`cluster status` does not mention the runbook: {status}"
     );
     let (_, log) = status
         .lines()
         .filter_map(parse_quarantined_log_line)
         .max()
-        .with_context(|| format!("the status does not mention a quarantined log: {status}"))?;
+        .with_context(|| format!("`cluster status` does not mention a quarantined log: {status}"))?;
     for node in bed.nodes() {
         bed.stop(node).await?;
     }

@@ -228,7 +228,7 @@ fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> 
             .ledger
             .values(&Item::config(CHANGED_CONFIG))
             .is_current(&content),
-        "the listener of {} {client} has {content:?}",
+        "the listener of {} {client} last received {content:?}",
         sdk.name
     );
     Ok(())

@@ -224,7 +224,7 @@ pub(super) async fn execute(
         }
         anyhow::ensure!(
             started.elapsed() < COMMAND_TIMEOUT,
-            "`rnacos {}` did not exit in time",
+            "`rnacos {}` timed out",
             arguments.join(" ")
         );
         sleep(POLL_INTERVAL).await;

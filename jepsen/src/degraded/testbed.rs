@@ -195,7 +195,7 @@ impl Testbed {
 
     pub(super) async fn stop(&mut self, node: usize) -> anyhow::Result<()> {
         let status = self.cluster.nodes[node].terminate(START_TIMEOUT).await?;
-        status.map(drop).context("a node did not stop in time")
+        status.map(drop).context("timed out waiting for a node to stop")
     }
 
     pub(super) fn start_stopped(&mut self) -> anyhow::Result<()> {
@@ -229,7 +229,7 @@ impl Testbed {
             })
             .await?;
         }
-        // The leader is informed with the next heartbeat.
+        // Wait for the next heartbeat, from which the leader learns about the low disk space.
         sleep(Duration::from_secs(1)).await;
         Ok(())
     }

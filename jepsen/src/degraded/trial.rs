@@ -138,7 +138,7 @@ pub(super) async fn run(
             Box::pin(verify(&trial, &bed, &applications, &schedules))
         })
         .await;
-        trial.check("90 s after the end", recovered);
+        trial.check("recovery within 90 s", recovered);
     }
     Ok(TrialResult {
         checks: trial.checks.into_inner(),
@@ -183,7 +183,7 @@ async fn run_all_checks(trial: &Trial, bed: &Testbed, target: &Target, applicati
     );
 }
 
-/// Checks that every node and client is correct.
+/// Checks that every node and client has recovered and has the correct data.
 async fn verify(
     trial: &Trial,
     bed: &Testbed,

@@ -58,11 +58,11 @@ async fn wait_for_corruption_report(node: &mut Node) -> anyhow::Result<String> {
         let ended = node.exit_status()?;
         anyhow::ensure!(
             !ended.is_some_and(|status| status.success()),
-            "exited with code 0, expected a failure:\n{}",
+            "the server exited with code 0, expected a failure:\n{}",
             node.output()
         );
         if ended.is_none() {
-            match publish_reply(node, "damage.new", "must not be taken").await {
+            match publish_reply(node, "damage.new", "must be rejected").await {
                 Outcome::Done(Reply { status: 200, .. }) => {
                     anyhow::bail!("the node accepted a write with a corrupt log:\n{}", node.output())
                 }

@@ -71,7 +71,8 @@ impl AttackContext {
         self.done.fetch_add(more, Ordering::Relaxed);
     }
 
-    /// Repeats the attack until the end. Usually the server closes the connection, which is not an error.
+    /// Repeats the attack until the round ends. Usually the server closes the connection, which is not an
+    /// error.
     pub(super) async fn run_attack(self, name: &'static str, seed: u64) {
         let mut dice = SeededRng::new(seed);
         while self.is_running() {

@@ -21,7 +21,7 @@ use crate::api::GROUP;
 
 /// Pause after a failed attempt.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// The service of the providers.
+/// Name of the service in which the providers register.
 pub(super) const SERVICE: &str = "behind-proxy";
 
 /// Returns the loopback address of a client. Every 64 clients share one.

@@ -34,12 +34,12 @@ const CORES_PER_NODE: f64 = 0.4;
 const PASSWORD: &str = "correct-horse-9";
 /// Number of connections in a flood.
 const FLOOD_CONNECTIONS: &str = "2000";
-/// Connection limit in the `run_connection_leak` case.
+/// Connection limit in the connection leak case.
 const CONNECTIONS_MAX: usize = 120;
 /// Number of providers behind the proxy, and the source address of the proxy.
 const PROVIDERS: u16 = 240;
 const PROXY_ADDRESS: &str = "127.0.66.200";
-/// Time after which a client of the storm counts as not served.
+/// Timeout for a client to be served during the reconnect storm.
 const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Parameters of a case.
@@ -98,7 +98,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
         scene
             .report
-            .mark_inconclusive(format!("an SDK fails without load: {error}"));
+            .mark_inconclusive(format!("an SDK request failed before the overload began: {error}"));
     }
     let (term, setups) = (scene.highest_term().await?, scene.connection_setups().await?);
     let has_ended = AtomicBool::new(false);
@@ -440,7 +440,7 @@ impl<'a> OverloadContext<'a> {
     }
 }
 
-/// Runs a program from `PATH`, writing its output to `dir`.
+/// Builds the launch settings for a program in `PATH`, with its output in `dir`.
 fn program(dir: &Path, name: &str, arguments: &[&str]) -> Program {
     Program {
         path: name.into(),

@@ -22,7 +22,7 @@ pub(super) const SDK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause of a client between two rounds.
 pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Results of a client.
+/// Latencies and errors that a client observed.
 #[derive(Debug, Default)]
 pub(super) struct ClientResults {
     pub(super) quiet: Durations,
@@ -61,7 +61,7 @@ impl ClientRecorder {
     }
 }
 
-/// Publishes over gRPC and reads the content again.
+/// Publishes over gRPC and reads the content back.
 pub(super) async fn run_grpc_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
     while diary.is_running() {

@@ -88,7 +88,7 @@ impl RawConnection {
             hello.extend(frame(WINDOW_UPDATE, 0, 0, &0x7ffe_0000_u32.to_be_bytes()));
         }
         raw.send(&hello).await?;
-        // The server's settings apply from now on. They have very probably arrived by this time.
+        // The server's SETTINGS apply from here on. Wait briefly, so that they have almost certainly arrived.
         tokio::time::sleep(Duration::from_millis(20)).await;
         raw.send(&frame(SETTINGS, ACK, 0, &[])).await?;
         Ok(raw)

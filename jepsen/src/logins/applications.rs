@@ -47,7 +47,7 @@ struct SharedState {
     addresses: Vec<SocketAddr>,
     patience: u32,
     stop: AtomicBool,
-    /// True once every list must have all instances.
+    /// True once all instances are registered. From then on, every instance list must be complete.
     all_there: AtomicBool,
     login: RwLock<Option<AccessToken>>,
     wrong: Mutex<Vec<String>>,

@@ -51,8 +51,8 @@ const LATE_REQUEST_WINDOW: Micros = 15 * SECOND;
 /// If a node dies within this time after an acknowledgement, the other nodes may not have received the change.
 const REPLICATION_WINDOW: Micros = 2 * SECOND;
 
-/// Additional time for an instance to expire, since nodes check timeouts only at intervals, and a busy machine is
-/// late.
+/// Additional time for an instance to expire, since nodes check timeouts only at intervals, and timers fire
+/// late on a busy machine.
 pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 
 /// Minimum timeout of registrations that are checked for losses.
@@ -80,7 +80,7 @@ pub struct Findings {
     pub violations: Vec<String>,
     /// Number of lists that were checked for a lost instance.
     pub judged_present: usize,
-    /// Number of lists that were checked for an instance that had ended.
+    /// Number of lists that were checked for an instance that should no longer exist.
     pub judged_absent: usize,
     /// Number of requests, by type, to nodes that were isolated from all others.
     pub alone: BTreeMap<RequestKind, usize>,
@@ -90,7 +90,7 @@ pub struct Findings {
 struct CheckedRegistration<'r> {
     life: &'r Registration,
     acknowledged: Micros,
-    /// The instance must be listed until then; `MAX` if it never ended.
+    /// Time until which the instance must be listed; `MAX` if the registration never ended.
     until: Micros,
 }
 
@@ -305,7 +305,8 @@ fn is_kept_alive(life: &Registration, at: Micros) -> bool {
             return at.saturating_sub(last) <= timeout;
         }
         if kept.saturating_sub(last) > timeout {
-            // After such a gap the instance may have expired. A later heartbeat keeps it alive only from then on.
+            // After a long gap between heartbeats, the instance may have expired. A later heartbeat keeps it
+            // alive only from then on.
             last = *kept;
             continue;
         }
@@ -376,7 +377,7 @@ fn check_stale_instances(
                 let why = if again {
                     "had already removed it earlier"
                 } else {
-                    "should have known that by then"
+                    "should have removed it by then"
                 };
                 findings.violations.push(format!(
                     "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {why}",
@@ -471,8 +472,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
 
 /// Checks the stamps of one service in the lists of one node.
 fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
-    // Each list is compared with the one that has the highest stamp among those that had arrived before it was
-    // requested.
+    // Compare each list with the highest-stamped list that arrived before it was requested.
     let mut by_answer = lists.to_vec();
     by_answer.sort_unstable_by_key(|seen| seen.answered);
     let mut read = by_answer.iter().peekable();

@@ -33,7 +33,7 @@ const HEARTBEAT_INTERVAL_MS: (u64, u64) = (600, 1200);
 /// Number of heartbeats after which a client chooses its next action.
 const HEARTBEATS_PER_ACTION: (u64, u64) = (4, 14);
 
-/// Time without an instance after a deregistration or the death of the client.
+/// How long a client stays unregistered after it deregisters or crashes, in milliseconds.
 const UNREGISTERED_MS: (u64, u64) = (1000, 6000);
 
 /// Pause before the next node is tried.

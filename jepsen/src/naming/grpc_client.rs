@@ -209,7 +209,7 @@ impl GrpcClient {
         if acknowledged.is_none() {
             self.world.record_unknown_outcome(self.instance);
         }
-        // Without an acknowledgement this counts as the death of the client.
+        // An unacknowledged deregistration is recorded as a client crash.
         let how = match acknowledged {
             Some(_) => EndReason::Deregistered,
             None => EndReason::Died,

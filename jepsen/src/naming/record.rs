@@ -48,7 +48,7 @@ pub enum EndReason {
 pub struct RegistrationEnd {
     /// Why the registration ended.
     pub how: EndReason,
-    /// When the end was requested. It cannot have taken effect before.
+    /// When the client began to end the registration. The instance cannot have been removed earlier.
     pub asked: Micros,
     /// When a deregistration was acknowledged. For all other reasons it is the same as `asked`.
     pub acknowledged: Option<Micros>,
@@ -75,7 +75,7 @@ pub struct Registration {
     pub acknowledged: Option<Micros>,
     /// When each acknowledged heartbeat was sent, in ascending order.
     pub kept: Vec<Micros>,
-    /// When the latest of these heartbeats was acknowledged.
+    /// When the latest heartbeat was acknowledged.
     pub answered: Option<Micros>,
     /// Heartbeat timeout after which the instance may be removed, in microseconds.
     pub expires: Micros,
@@ -161,7 +161,7 @@ pub struct IndeterminateRequest {
 pub struct RunRecord {
     /// Registrations by their number.
     pub lives: BTreeMap<u32, Registration>,
-    /// Lists and pushes.
+    /// All observed instance lists, from queries and pushes.
     pub seen: Vec<ObservedList>,
     /// All recorded requests.
     pub asked: Vec<RecordedRequest>,
@@ -234,7 +234,7 @@ impl SharedRunRecord {
         }
     }
 
-    /// Records a list.
+    /// Records an observed instance list.
     pub fn record_list(&self, mut seen: ObservedList) {
         seen.hosts.sort_unstable();
         self.lock_record().seen.push(seen);

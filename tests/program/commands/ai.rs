@@ -217,7 +217,7 @@ fn promote_publishes_latest_versions_once() {
     assert_eq!(run(dir, &["prompt", "get", "greeting", "-n", "prod"]), "two");
     assert!(run(dir, &["namespace", "ls"]).contains("prod"));
     assert!(!run(dir, &promote).contains("greeting"));
-    // The target is ahead, so the version gets the target's next number.
+    // The target namespace has a newer version, so the promoted version gets the next number there.
     push_skill(dir, "A hotfix.", &["-n", "prod"]);
     assert!(run(dir, &promote).contains("~ skill tidy"));
     assert!(run(dir, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
@@ -286,7 +286,7 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
             stock["remoteServerConfig"]["serviceRef"]["namespaceId"],
             namespace
         );
-        // Gateways read the config.
+        // Gateways read the MCP server directly from its config.
         let data_id = format!("{}-1.0.0-mcp-server.json", stock["id"].as_str().expect("an id"));
         let stored = run_json(
             dir,

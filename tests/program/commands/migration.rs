@@ -53,7 +53,7 @@ fn r_nacos_transfer_file_is_imported_completely() {
     );
 
     let done = run_for_report(dir, &import);
-    // No Nacos client could request this name.
+    // This Data ID is rejected, because no Nacos client could request it.
     let refused = "public/DEFAULT_GROUP/中文.yaml";
     assert_eq!(
         items_with_outcome(&done, "refused"),
@@ -228,7 +228,7 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
 
 #[cfg(not(feature = "mysql"))]
 #[test]
-fn build_without_mysql_explains_how_to_get_it() {
+fn mysql_import_without_feature_explains_how_to_enable_it() {
     let dir = tempfile::TempDir::new().expect("a folder");
     fs::write(dir.path().join("env"), "").expect("a file");
     let output = try_run(dir.path(), &["import", "mysql", "mysql://127.0.0.1/nacos"]);

@@ -133,7 +133,7 @@ fn probable_typos_succeed_with_warning() {
 }
 
 #[test]
-fn version_prints_same_as_flag() {
+fn version_subcommand_matches_version_flag() {
     let server = TestServer::start();
     assert_eq!(server.run_ok("version"), server.run_ok("--version"));
     assert_eq!(server.run_json("version")["version"], env!("CARGO_PKG_VERSION"));

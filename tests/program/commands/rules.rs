@@ -162,7 +162,7 @@ const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config wa
 #[test]
 fn commands_without_effect_fail() {
     let lines = FAILING_COMMANDS.iter().map(|(line, _)| *line);
-    // The last two are covered by their own tests: one needs a feature, the other takes no settings file.
+    // `import mysql` needs a Cargo feature and `dev` takes no settings file, so both have separate tests.
     assert_commands_covered(
         &["Usage"],
         lines

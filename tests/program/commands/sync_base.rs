@@ -4,7 +4,7 @@
 use super::with_users::{PASSWORD, TestServer};
 use support::wait::wait_until_blocking;
 
-/// This cluster, after it has imported the configs `a` to `f` and one instance of each of `db` and `cache`.
+/// A local cluster that has imported the configs `a` to `f` and one instance of each of `db` and `cache`.
 struct ImportedCluster {
     here: TestServer,
     there: TestServer,

@@ -32,7 +32,7 @@ fn display_name_is_rejected_as_namespace_id() {
             .stderr,
         ""
     );
-    // Now there is data under that ID.
+    // The namespace ID now contains data.
     assert_eq!(
         server
             .run("config get a -n Production")

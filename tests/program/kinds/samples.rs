@@ -17,9 +17,9 @@ pub(super) enum SampleRequest {
 pub(super) enum ExistenceCheck {
     /// The response contains the object's name.
     Names(SampleRequest),
-    /// The object's namespace has an object of its kind.
+    /// The object is detected by counting the objects of its kind in the namespace.
     Counted,
-    /// No request can check it.
+    /// No request can check that the object exists.
     #[default]
     None,
 }
@@ -135,8 +135,8 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
             "GET /v3/console/rnacos/access/tokens",
             "DELETE /v3/console/rnacos/access/tokens?name=NAME",
         ),
-        // The server itself writes the first four. The others would affect all later requests, or last only as long as
-        // a connection; separate tests write them.
+        // The server itself writes memberships, sessions, signing secrets and audit rows. The other kinds
+        // would affect all later requests, or last only as long as a connection; separate tests write them.
         K::Membership | K::Session | K::SigningSecret | K::Audit | K::LoginSetting | K::Follow | K::Lock => Sample::default(),
     }
 }

@@ -114,7 +114,7 @@ impl SampleServer {
         }
     }
 
-    /// Returns the `get_data` field that an administrator gets from an API v3 route.
+    /// Returns the `data` field that an administrator gets from an API v3 route.
     pub(super) async fn get_data(&self, path: &str) -> Value {
         let answer = self
             .send_http(&self.admin, &format!("GET {path}"), "")

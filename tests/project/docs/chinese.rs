@@ -11,7 +11,8 @@ use regex::Regex;
 
 use super::pages::{anchors, checksum, headings, pages, read, root, task_pages};
 
-/// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages need one.
+/// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages
+/// must be translated.
 fn translations() -> Vec<(String, String)> {
     let sources = ["docs/README.md", "docs/getting-started.md"].map(str::to_owned);
     let sources = sources.into_iter().chain(task_pages());

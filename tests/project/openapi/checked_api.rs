@@ -1,4 +1,4 @@
-//! A client that builds its requests from the document, and checks requests and responses against it.
+//! A client that builds its requests from the OpenAPI document, and checks requests and responses against it.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,11 +16,12 @@ use super::described::{FORM, MULTIPART, parameters};
 use super::schemas::visit;
 use super::{DOCUMENT, path_template};
 
-/// Parameters that shared code reads for many operations, and that need no description: the names of API v1, the
-/// namespace of a config import, and the reason that every caller carries.
+/// Parameters that shared code reads for many operations, and that need no description: API v1 aliases, the
+/// namespace of a config import, and the change reason that any request may include.
 const READ_BY_SHARED_CODE: [&str; 4] = ["tenant", "group", "import", "emergencyReason"];
 
-/// A service is listed as lost only after 30 seconds. `tests/suites/openapi` waits for one.
+/// The operation whose response may be empty: a service is listed as lost only after 30 seconds.
+/// `tests/suites/openapi` covers that case.
 const MAY_BE_EMPTY: &str = "listLostServices";
 
 pub(super) struct CheckedApi {
@@ -150,8 +151,8 @@ impl CheckedApi {
         }
     }
 
-    /// Checks that the server rejects a valid request without a required parameter, or with text in place of a number or
-    /// a boolean.
+    /// Checks that the server rejects a request if a required parameter is missing, or if a number or boolean
+    /// is replaced with text.
     async fn probe_parameters(&mut self, own: &'static Operation, params: &[(&str, &str)], body: &Value) {
         for it in parameters(own) {
             let others: Vec<_> = params
@@ -256,7 +257,7 @@ impl CheckedApi {
 struct Validator {
     compiler: boon::Compiler,
     schemas: boon::Schemas,
-    /// By the JSON of the schema, because compiling takes most of the time.
+    /// Compiled schemas, keyed by their JSON. They are cached because compilation dominates the run time.
     compiled: BTreeMap<String, boon::SchemaIndex>,
 }
 
@@ -324,7 +325,8 @@ fn is_parsed(schema: &Value) -> bool {
     schema["type"] == "integer" || schema["type"] == "boolean"
 }
 
-/// The document allows unknown fields, because later versions add some. The test must notice them.
+/// Makes a schema strict, so that the test detects undocumented fields. The published document allows unknown
+/// fields for forward compatibility.
 fn reject_unknown_fields(schema: &mut Value) {
     visit(schema, &mut |part| {
         if part.contains_key("properties") {

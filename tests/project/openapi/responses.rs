@@ -15,7 +15,8 @@ use super::checked_api::CheckedApi;
 const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
 const CONFIG: &str = "groupName=g&dataId=a";
 
-/// One test, because only all calls together show that no operation and no parameter is missing.
+/// This is a single test, because coverage of all operations and parameters can be checked only after every
+/// call.
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_and_parameters_match_document() {
     let provider = MockProvider::start().await;
@@ -357,7 +358,7 @@ async fn sync(api: &mut CheckedApi, remote: &TestServer) {
     api.call("finishSync", "force=true").await;
 }
 
-/// An external account logs in whose name a local user already has.
+/// Logs in with an external account whose name collides with a local user.
 async fn external_accounts(api: &mut CheckedApi, server: &TestServer, provider: &MockProvider) {
     provider.set_claims(json!({"sub": "1", "preferred_username": "ann"}));
     let redirect = server.get("/v3/auth/oidc/login?here=1").await;
@@ -399,7 +400,7 @@ async fn access(api: &mut CheckedApi) {
     api.fail("login", "username=nacos&password=wrong", 403).await;
 }
 
-/// Uses a cluster without DNS and without logins, whose responses have other fields.
+/// Uses a cluster with DNS and authentication disabled, whose responses have different fields.
 async fn membership(api: &mut CheckedApi) {
     let cluster = Cluster::start_with_voters(2, small_log_tuning()).await;
     (api.server, api.headers) = (cluster.http_addresses()[0], String::new());

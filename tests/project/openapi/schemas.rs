@@ -12,19 +12,19 @@ use super::described::parameters;
 
 const COMPONENTS: &str = "#/components/schemas/";
 
-/// The schemas of all types in requests and responses. A type can have two, because a field with a default is optional
-/// in a request but always present in a response.
+/// The schemas of all types in requests and responses. A type can have two schemas, because a field with a
+/// default is optional in a request but always present in a response.
 pub(super) struct Schemas {
     components: BTreeMap<String, Value>,
     requests: Direction,
     responses: Direction,
 }
 
-/// The types in requests, or those in responses.
+/// The schemas of either all request types or all response types.
 struct Direction {
-    /// Knows all of these types.
+    /// Generator that holds the definitions of all types in this set.
     generator: SchemaGenerator,
-    /// The component for each definition of the generator.
+    /// OpenAPI component name for each of the generator's definitions.
     names: BTreeMap<String, String>,
 }
 
@@ -92,7 +92,7 @@ impl Direction {
         let mut names = BTreeMap::new();
         for definition in generator.definitions().keys() {
             let name = definition.replace("Array_of_", "").replace("Json", "");
-            // schemars numbers types that have the same name.
+            // schemars appends a number to duplicate type names.
             let is_unique =
                 !name.ends_with(|c: char| c.is_ascii_digit()) && !names.values().any(|it| *it == name);
             assert!(
@@ -112,7 +112,7 @@ impl Direction {
 
     fn schema(&self, schema: SchemaFn) -> Value {
         let mut schema = self.simplified(schema(&mut self.generator.clone()).into());
-        // The envelope would repeat its descriptions in every operation.
+        // Drop the descriptions of the response envelope, which would be repeated in every operation.
         if schema["properties"].get("code").is_some() {
             visit(&mut schema, &mut |part| drop(part.remove("description")));
         }
@@ -124,7 +124,8 @@ impl Direction {
             self.inline_tagged_variant(part);
             merge_flattened(part);
             merge_constants(part);
-            // Generated clients would send defaults, and so override those of a newer server.
+            // Remove defaults: generated clients would send them, and override the defaults of a newer
+            // server.
             part.remove("default");
             if let Some(Value::String(text)) = part.get_mut("description") {
                 *text = text

@@ -9,9 +9,9 @@ use super::replay::{Body, Case, NormalizedResponse};
 /// How strictly responses are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Strictness {
-    /// Everything that does not change between recordings.
+    /// Compare everything that is stable across recordings.
     Strict,
-    /// Only what a client would notice.
+    /// Compare only what affects clients.
     Lenient,
 }
 

@@ -23,7 +23,7 @@ impl Case {
         self.0["name"].as_str().unwrap_or_default()
     }
 
-    /// Group of cases to which this one belongs.
+    /// Returns the name of the case's group.
     pub(crate) fn group(&self) -> &str {
         self.0["group"].as_str().unwrap_or_default()
     }
@@ -72,12 +72,12 @@ pub(crate) struct NormalizedResponse {
     pub media: String,
     /// Headers by lowercase name.
     pub headers: BTreeMap<String, String>,
-    /// Body.
+    /// Response body, parsed according to its type.
     pub body: Body,
     raw: String,
 }
 
-/// A body, by its type.
+/// A response body, classified by format.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Body {
     /// An empty body.
@@ -86,7 +86,7 @@ pub(crate) enum Body {
     Json(Value),
     /// A zip file, as an object with its entries.
     Zip(Value),
-    /// Any other body. Long ones are given by length and MD5.
+    /// Any other body. Long bodies are represented by their length and MD5.
     Text(String),
 }
 

@@ -67,7 +67,7 @@ fn start_sync_path(first: &TestServer, namespaces: &str) -> String {
     format!("{SYNC_PATH}?readOnly=true&url=http://{url}&namespaces={namespaces}")
 }
 
-/// Ports of the instances of `shop_service_instances`, and the site of each.
+/// Ports of the instances of the service `shop`, and the site of each.
 async fn shop_service_instances(at: SocketAddr) -> Vec<(u64, Option<String>)> {
     let page = get_data(at, &format!("{INSTANCE_LIST_PATH}&serviceName=shop")).await;
     let rows = page["pageItems"].as_array().cloned().unwrap_or_default();

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{ReleaseFixture, ai_target, change};
 
-/// A line for each change, oldest first.
+/// Returns the activity list with one line per change, oldest first.
 async fn activity(site: &ReleaseFixture, token: &str, query: &str) -> Vec<String> {
     let (status, page) = site
         .send(token, "GET", &format!("/v3/console/rnacos/activity?{query}"), "")

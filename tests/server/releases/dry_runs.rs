@@ -40,7 +40,7 @@ fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
         Some(id) => json!({"undo": {"releases": [id]}}),
         None => json!({"changes": Vec::from_iter((0..dice.random_range(1..3)).map(|_| random_change(dice)))}),
     };
-    // In the year 2096.
+    // The scheduled time is in 2096, so it is never reached.
     let at_ms = 4_000_000_000_000_i64 + dice.random_range(0..3);
     let routes = [
         json!({}),

@@ -163,7 +163,7 @@ async fn node_started_without_majority_accepts_clients() {
             .expect_response();
         let kind = answer.type_name().to_owned();
         let reported = (&*kind, CallOutcome::Answer(answer).codes());
-        // On a slow machine this can happen so late that the node already returns old configs.
+        // On a slow machine the query can arrive so late that the node already returns old configs.
         let old = name == "c" && reported == ("ConfigQueryResponse", (200, 0));
         assert!(
             old || reported == ("ErrorResponse", (300, 300)),

@@ -164,12 +164,12 @@ async fn any_node_reports_and_rebalances_client_distribution() {
     let expected: Vec<_> = http.iter().map(|address| json!(address.to_string())).collect();
     assert_eq!(addresses, expected);
 
-    // Ten clients are on one node. Those beyond three (the average plus 10%) are asked to move to nodes without
-    // clients.
+    // Ten clients are on one node. Clients above the limit of three (the average plus 10%) are asked to move
+    // to nodes without clients.
     let done = call(http[0], "GET", "/v2/core/loader/smartReloadCluster", "").await;
     assert_eq!(done, (200, "Ok".to_owned()));
     let mut moved = 0;
-    // The first clients stay. Each of the others is asked exactly once.
+    // The first three clients stay. Every other client is asked to reconnect exactly once.
     for (_, stream) in clients.iter_mut().skip(3) {
         let push: Payload = stream.next().await.expect("the stream stands");
         assert_eq!(push.type_name(), "ConnectResetRequest");

@@ -41,7 +41,7 @@ async fn members_are_listed_until_removed() {
         wait_for_server_list(cluster.node(id), "a:1\nb:2\nc:3\n").await;
     }
 
-    // Node 2 learns the address of the stopped node 3 from node 1, which learns the new one of node 2.
+    // Node 2 learns the address of the stopped node 3 from node 1, which learns node 2's new address.
     cluster.take(3).stop().await;
     let second = cluster.take(2).stop_keeping_data().await;
     assert_eq!(list(cluster.node(1)).await, (200, "a:1\nb:2\nc:3\n".to_owned()));

@@ -55,7 +55,7 @@ struct Shared {
     hangs: AtomicBool,
 }
 
-/// A running directory.
+/// A running mock LDAP server.
 #[derive(Debug)]
 pub struct MockDirectory {
     pub address: SocketAddr,

@@ -298,7 +298,7 @@ impl Stream {
     }
 }
 
-/// A setup without abilities, as sent by clients before 2.3.
+/// Builds a connection setup request without abilities, as sent by clients before 2.3.
 pub fn setup_request() -> ConnectionSetupRequest<'static> {
     ConnectionSetupRequest {
         client_version: "Nacos-Java-Client:v2.1.0".into(),

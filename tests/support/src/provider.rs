@@ -49,7 +49,7 @@ struct Shared {
     keys_asked: AtomicUsize,
 }
 
-/// A running provider.
+/// A running mock OIDC provider.
 #[derive(Debug)]
 pub struct MockProvider {
     pub address: SocketAddr,

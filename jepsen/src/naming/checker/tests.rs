@@ -126,10 +126,11 @@ fn instance_vanishing_from_list_is_loss() {
             .with_lists(1, None, 4000, 4100)
     };
     lost(RecordBuilder::new()).assert_fails("loss");
-    // Neither a cut link nor the death of another node excuses the loss.
+    // The loss is a violation even if a link is cut or another node crashed.
     lost(RecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("loss");
     lost(RecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("loss");
-    // A crash of the node itself does excuse it. The node may be missing the instance until the links are healed.
+    // The loss is allowed if the node itself crashed. The node may be missing the instance until the links
+    // are healed.
     lost(RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 3990)).assert_passes();
 }
 
@@ -320,7 +321,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
         100_000,
     )
     .assert_fails("ghost");
-    // The same applies if the records of a node that died earlier are still kept.
+    // The instance may also stay listed while the records of a node that died earlier are still kept.
     let kept = |to| {
         RecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 200)
