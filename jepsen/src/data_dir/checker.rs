@@ -248,7 +248,7 @@ fn check_single_node(
         }
         if seen.starts.iter().any(|start| start.end == ProcessOutcome::Runs) {
             return Err(format!(
-                "the node served requests before the restart, but not after it: {last}"
+                "the node no longer serves requests after a restart: {last}"
             ));
         }
         if !reports_corruption(&last.said) {
