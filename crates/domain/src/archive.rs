@@ -47,7 +47,7 @@ pub struct Writer<W: Write> {
     zip: ZipWriter<StreamWriter<W>>,
     form: ManifestFormat,
     manifest: String,
-    /// Configs that cannot be written, one per line.
+    /// Configs that were skipped because the format cannot represent them, one per line.
     left_out: String,
 }
 
@@ -256,7 +256,8 @@ impl Archive {
         &self.unrecognized
     }
 
-    /// The two parts of [`Archive::unrecognized_entries`]: the entries, and the names without an entry.
+    /// Splits [`Archive::unrecognized_entries`] into files that are not listed as configs, and listed configs
+    /// whose files are missing.
     pub fn unlisted_and_missing(&self) -> (&[String], &[String]) {
         self.unrecognized
             .split_at_checked(self.unlisted_count)

@@ -112,11 +112,12 @@ kinds! {
 /// Where the rows of a kind are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageLocation {
-    /// In these tables, unless another kind claims a row by its prefix.
+    /// The rows are in these tables, except for rows whose key prefix belongs to another kind.
     Tables(&'static [Table]),
-    /// In these tables, under keys with this prefix.
+    /// The rows are in these tables, under keys with this prefix.
     Prefix(&'static [Table], &'static str),
-    /// As configs in these groups. Only the first group has exactly one config per object.
+    /// The objects are stored as configs in these groups. Only the first group has exactly one config per
+    /// object.
     Groups(&'static [&'static str]),
 }
 
@@ -125,9 +126,9 @@ pub enum StorageLocation {
 pub enum WriteAccess {
     /// Any user with a permission of this type for the object.
     Permitted(access::Kind),
-    /// Administrators.
+    /// Only administrators may change the objects.
     Administrator,
-    /// Only the server.
+    /// Only the server itself changes the objects.
     Server,
 }
 
@@ -147,9 +148,9 @@ pub enum BackupInclusion {
 pub enum SecretPart {
     /// No part is omitted. Secrets that users put into config content or metadata are not considered.
     None,
-    /// The named part of each row.
+    /// The described part of each row is omitted.
     Part(&'static str),
-    /// All rows.
+    /// All rows are omitted.
     Whole,
 }
 
@@ -180,7 +181,7 @@ pub enum ApprovalScope {
 pub enum CountLimit {
     /// Limited only by disk space.
     Disk,
-    /// The number is fixed by the server, as the string describes. No request can increase it.
+    /// The server determines the count, and no request can increase it. The string describes the limit.
     Fixed(&'static str),
     /// Requests that exceed a maximum count are rejected.
     Count {
@@ -362,8 +363,7 @@ impl StoredKind {
         }
     }
 
-    /// Whether approval rules apply to this kind. For a namespace they apply to deleting it, and for a rule to relaxing
-    /// it.
+    /// Whether approval rules apply to this kind. They also cover deleting a namespace and relaxing a rule.
     pub fn approval_scope(self) -> ApprovalScope {
         match self {
             Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,
@@ -394,7 +394,7 @@ impl StoredKind {
             Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
             Membership | Session => CountLimit::Fixed("one per node"),
             Switch | LoginSetting | SigningSecret => {
-                CountLimit::Fixed("one per name that the server supports")
+                CountLimit::Fixed("one value per supported setting")
             }
             SyntaxRule => count(
                 crate::syntax::PATTERNS_MAX,
@@ -404,13 +404,13 @@ impl StoredKind {
             NamespaceSetting => count(
                 crate::namespace::ENVIRONMENT_SPECIFIC_KEYS_MAX,
                 "config keys marked as environment-specific per namespace",
-                "remove one from the list",
+                "remove a config key from the list",
             ),
             Follow => CountLimit::Fixed("one"),
             History => {
                 CountLimit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
             }
-            Audit => CountLimit::Fixed("one million; the oldest is removed"),
+            Audit => CountLimit::Fixed("one million entries; the oldest entry is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
             Variant => count(
                 crate::config::gray::GRAY_VERSIONS_MAX,
@@ -430,14 +430,14 @@ impl StoredKind {
             Proposal => count(
                 crate::proposal::OPEN_PROPOSALS_MAX,
                 "open proposals",
-                "publish, reject or withdraw one",
+                "publish, reject or withdraw a proposal",
             ),
             ApprovalRule => count(
                 crate::proposal::RULES_MAX,
                 "rules per namespace",
                 "combine rules with `*`",
             ),
-            Quota => count(document::QUOTAS_MAX, "quotas", "reset one to the default values"),
+            Quota => count(document::QUOTAS_MAX, "quotas", "reset a quota to the default values"),
             Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
             ClientLimit => count(
                 crate::overload::LIMITS_MAX as usize,
@@ -448,7 +448,7 @@ impl StoredKind {
             Lock => count(
                 crate::lock::LOCKS_MAX,
                 "locks",
-                "release one, or wait until a lease expires",
+                "release a lock, or wait until a lease expires",
             ),
         }
     }

@@ -127,41 +127,41 @@ pub struct LockRequester {
     pub connection: Box<str>,
 }
 
-/// A requested change.
+/// A requested operation on distributed locks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockEdit {
     /// Acquires the lock or waits for it.
     Acquire {
-        /// The lock.
+        /// Key of the lock to acquire.
         lock: LockKey,
-        /// The client.
+        /// The client that requests the lock.
         asker: LockRequester,
         /// Duration of the lease, unless it is renewed.
         lease_ms: u64,
         /// Maximum time to wait; 0 to fail immediately.
         wait_ms: u64,
     },
-    /// Releases the lock once.
+    /// Releases the lock, or decrements the hold count of a reentrant lock.
     Release {
-        /// The lock.
+        /// Key of the lock to release.
         lock: LockKey,
-        /// The client.
+        /// Owner ID of the releasing client.
         owner: Box<str>,
     },
     /// Renews the lease.
     Renew {
-        /// The lock.
+        /// Key of the lock whose lease is renewed.
         lock: LockKey,
-        /// The client.
+        /// The client that renews the lease.
         asker: LockRequester,
         /// Duration of the lease, counted from the renewal.
         lease_ms: u64,
     },
-    /// Stops waiting.
+    /// Removes a client from the wait queue.
     Leave {
-        /// The lock.
+        /// Key of the lock that the client is waiting for.
         lock: LockKey,
-        /// The client.
+        /// Owner ID of the waiting client.
         owner: Box<str>,
     },
     /// Ends leases, waits and offers that have expired. Each is identified by the log index at which it began or was
@@ -169,24 +169,24 @@ pub enum LockEdit {
     End(Vec<(LockKey, u64)>),
 }
 
-/// Result of an edit.
+/// Result of a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockOutcome {
     /// The client holds the lock.
     Held {
-        /// How many times the client has acquired it.
+        /// How many times the client has acquired the lock.
         count: u32,
         /// Fencing token; see [`Holder::token`].
         token: u64,
     },
     /// The client waits for the lock.
     Waiting {
-        /// Number of clients ahead of it in the queue.
+        /// Number of clients ahead of this client in the queue.
         position: u32,
     },
-    /// The lock was released once.
+    /// The hold count was decremented.
     Released {
-        /// How many times the client still holds it; 0 if it no longer does.
+        /// The remaining hold count; 0 if the client no longer holds the lock.
         count: u32,
     },
     /// The edit was applied.
@@ -228,7 +228,7 @@ impl Lock {
         if let Some(holder) = &mut self.holder {
             if holder.owner == asker.owner {
                 if kind != Kind::Reentrant {
-                    // If the holder waited for the lock, it would wait for itself.
+                    // Do not enqueue the current holder, because it would deadlock.
                     return LockOutcome::Refused(LockRejection::Taken);
                 }
                 holder.count = holder.count.saturating_add(1);
@@ -292,7 +292,7 @@ impl Lock {
         }
     }
 
-    /// Releases the lock once ([`LockEdit::Release`]).
+    /// Decrements the hold count, and releases the lock at 0 ([`LockEdit::Release`]).
     pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockOutcome {
         let Some(holder) = self
             .holder

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::NamespaceId;
 
-/// Maximum number of namespaces besides the default one; every list contains all of them. The results of commands
-/// depend on this limit, so it can only change with a new feature level (`state/tests/limits.rs`).
+/// Maximum number of namespaces besides the default one. Namespace lists are not paginated. The results of
+/// commands depend on this limit, so it can only change with a new feature level (`state/tests/limits.rs`).
 pub const NAMESPACES_MAX: usize = 10_000;
 
 /// Maximum number of configs in a namespace according to Nacos, which shows this number but does not enforce it.
@@ -22,9 +22,9 @@ pub const NOMINAL_CONFIG_QUOTA: u32 = 200;
 pub struct Namespace {
     /// Display name.
     pub name: String,
-    /// Free text, empty for none.
+    /// Description of the namespace; may be empty.
     pub description: String,
-    /// Log index of its creation, which determines the order in lists.
+    /// Log index at which the namespace was created. It determines the order in lists.
     pub created_index: u64,
     /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
@@ -32,14 +32,14 @@ pub struct Namespace {
     pub modified_ms: i64,
 }
 
-/// Requested data of a namespace.
+/// The fields of a request to create or update a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamespaceData {
     /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name.
     pub name: String,
-    /// Free text.
+    /// Description of the namespace; may be empty.
     pub description: String,
     /// Time on the proposer's clock, as Unix time in milliseconds.
     pub now_ms: i64,
@@ -69,9 +69,9 @@ pub struct Summary {
     pub id: NamespaceId,
     /// Display name; `public` for the default namespace.
     pub name: String,
-    /// Free text, empty for none.
+    /// Description of the namespace; may be empty.
     pub description: String,
-    /// Number of configs in it.
+    /// Number of configs in the namespace.
     pub config_count: usize,
     /// The nominal config quota that Nacos displays; see [`NOMINAL_CONFIG_QUOTA`].
     pub quota: u32,
@@ -99,12 +99,12 @@ impl Namespaces {
         self.0.len()
     }
 
-    /// Returns whether there are none besides the default one.
+    /// Returns whether only the default namespace exists.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The item for a list. Also works for the default namespace.
+    /// Returns the list item for a namespace, including the default one.
     pub fn summary(&self, id: &NamespaceId, config_count: usize) -> Option<Summary> {
         if id.is_default() {
             return Some(Summary {

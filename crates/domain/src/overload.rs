@@ -31,7 +31,7 @@ use rate_limiter::GcraLimiter;
 pub const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Cost of a write. A read costs 1.
 pub const WRITE_COST: u32 = 5;
-/// Each full block of this size in a response costs as much as a read.
+/// A response is charged one cost unit (one read) for each full block of this many bytes.
 pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
 /// Burst allowance of a limit: the requests allowed for this duration may pass without delay.
@@ -40,7 +40,7 @@ const LIMIT_BURST: Duration = Duration::from_secs(10);
 /// delayed until an entry is free.
 const CLIENTS_MAX: usize = 32_768;
 
-/// The unit to which a quota applies.
+/// Identifies a client for rate limiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Client {
     /// IP address of the client.
@@ -68,7 +68,7 @@ pub struct Request<'a> {
 pub enum ThrottleReason {
     /// The node is under pressure, and the client has used up its quota.
     Pressure,
-    /// The request exceeds the limit with this number.
+    /// The request exceeds the limit with this ID.
     Limit(u32),
 }
 
@@ -86,7 +86,7 @@ impl fmt::Display for ThrottleReason {
 pub enum AdmissionDecision {
     /// The request starts immediately.
     Go,
-    /// The request starts immediately, but exceeds the observe-only limit with this number.
+    /// The request starts immediately, but exceeds the observe-only limit with this ID.
     Observed(u32),
     /// The request starts after this delay, which is at most [`WAIT_MAX`].
     Wait(Duration, ThrottleReason),
@@ -98,7 +98,7 @@ pub enum AdmissionDecision {
 #[derive(Debug, Default)]
 pub struct AdmissionController {
     shares: FairShareThrottle,
-    /// The limits with their numbers and parsed addresses.
+    /// The limits with their IDs and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
     /// For each limit and client: the rate limiters for all requests and for writes.
     paces: HashMap<(u32, Client), [GcraLimiter; 2]>,
@@ -134,7 +134,7 @@ impl AdmissionController {
             .retain(|_, paces| !paces.iter().all(|pace| pace.is_idle(now)));
     }
 
-    /// Decides on a request that arrives now, and charges its client unless the request is rejected.
+    /// Admits, delays or rejects a request, and charges its cost to the client unless it is rejected.
     pub fn admit_request(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
         let by_share = self.shares.required_delay(request, now);
         let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
@@ -152,7 +152,8 @@ impl AdmissionController {
         }
         self.shares.charge(request.client, cost(request), now);
         self.for_each_rate_limiter(request, |_, limit, pace, rate| {
-            // Requests above an observe-only limit are not throttled, so their debt would grow without bound.
+            // Requests above an observe-only limit are not throttled, so charging them would grow the
+            // limiter's backlog without bound.
             if !limit.observes || pace.required_delay(now, 1, rate, LIMIT_BURST).is_zero() {
                 pace.charge(now, 1, rate);
             }
@@ -163,12 +164,12 @@ impl AdmissionController {
         }
     }
 
-    /// Charges a client a cost that is only known from the response.
+    /// Charges a client an additional cost that depends on the response.
     pub fn charge(&mut self, client: Client, cost: u32, now: Duration) {
         self.shares.charge(client, cost, now);
     }
 
-    /// Decides on the `count`th connection of an address. Connections are never delayed.
+    /// Admits or rejects the `count`th connection from an address. Connections are never delayed.
     pub fn admit_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
         let mut verdict = AdmissionDecision::Go;
         for (number, network, limit) in &self.limits {

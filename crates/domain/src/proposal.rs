@@ -71,7 +71,7 @@ pub struct Comment {
     pub user: String,
     /// Time of the comment, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// The text.
+    /// Text of the comment.
     pub text: String,
 }
 
@@ -97,7 +97,7 @@ pub struct Schedule {
     pub time: ScheduledTime,
     /// The user who scheduled the proposal, and who must have permission to publish it at that time.
     pub user: String,
-    /// Account ID of that user. Requires feature level 4.
+    /// Account ID of the scheduling user. Requires feature level 4.
     #[serde(default, skip_serializing_if = "is_default")]
     pub account: Option<u64>,
 }
@@ -170,7 +170,7 @@ pub enum Edit {
     Open {
         /// Reason for the change.
         reason: String,
-        /// The rules to set, if there is no content.
+        /// The approval rules to set, for a proposal that changes no configs.
         rules: Option<ProposedRules>,
         /// The scheduled publishing time, if any.
         time: Option<ScheduledTime>,
@@ -180,7 +180,7 @@ pub enum Edit {
     },
     /// Replaces the content and the scheduled time.
     Revise {
-        /// The proposal.
+        /// ID of the proposal to revise.
         id: u64,
         /// The revision that the new content is based on.
         revision: u64,
@@ -192,7 +192,7 @@ pub enum Edit {
     },
     /// Schedules the proposal, or cancels its schedule if `time` is `None`.
     Schedule {
-        /// The proposal.
+        /// ID of the proposal to schedule.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
@@ -201,33 +201,33 @@ pub enum Edit {
     },
     /// Approves a revision.
     Approve {
-        /// The proposal.
+        /// ID of the proposal to approve.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
     },
     /// Rejects a proposal.
     Reject {
-        /// The proposal.
+        /// ID of the proposal to reject.
         id: u64,
         /// Reason for the rejection.
         text: String,
     },
     /// Withdraws a proposal.
     Withdraw {
-        /// The proposal.
+        /// ID of the proposal to withdraw.
         id: u64,
     },
     /// Adds a comment.
     Comment {
-        /// The proposal.
+        /// ID of the proposal to comment on.
         id: u64,
-        /// The text.
+        /// Text of the comment.
         text: String,
     },
     /// Publishes all changes of a proposal atomically.
     Publish {
-        /// The proposal.
+        /// ID of the proposal to publish.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
@@ -241,23 +241,23 @@ pub enum Edit {
     },
     /// Records why a scheduled publish failed, and cancels the schedule.
     Fail {
-        /// The proposal.
+        /// ID of the proposal that failed.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
-        /// The reason.
+        /// The error message of the failed publish.
         why: String,
     },
     /// Closes a proposal that has stayed outdated. Requires feature level 4.
     Close {
-        /// The proposal.
+        /// ID of the proposal to close.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
     },
     /// Drops the content of a finished proposal. Requires feature level 4.
     DropTexts {
-        /// The proposal.
+        /// ID of the finished proposal.
         id: u64,
     },
     /// Sets the rules of a namespace, unless that requires approvals.
@@ -332,7 +332,7 @@ pub enum ProposalError {
     /// The user who scheduled the proposal no longer has permission to publish it.
     #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
     NotAllowed,
-    /// A limit is reached.
+    /// There are too many open proposals, or too many comments on this proposal.
     #[error("too many open proposals, or too many comments on this proposal")]
     TooMany,
     /// The author has [`OPEN_PROPOSALS_PER_AUTHOR_MAX`] open proposals.
@@ -352,7 +352,7 @@ pub enum ProposalError {
 type Result<T> = std::result::Result<T, ProposalError>;
 
 impl fmt::Display for Proposal {
-    /// Formats the first config as in the rows of its own changes, followed by the proposal ID.
+    /// Formats the audit target of a proposal: its first config, followed by the proposal ID.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.configs.first(), &self.rules) {
             (Some(config), _) => {

@@ -35,10 +35,10 @@ pub enum Bug {
     PublicApart,
     /// `never-told`: clients that listen to configs or subscribe to services are not notified of changes.
     NeverNotified,
-    /// `listen-blind`: over gRPC, a new listen is not compared with the current version, so the client does not learn
-    /// of changes made while it was disconnected.
+    /// `listen-blind`: over gRPC, a new listen request is not compared with the current version, so the
+    /// client does not learn of changes made while it was disconnected.
     ListenBlind,
-    /// `clients-unasked`: a query for the configs held by clients returns that there are none.
+    /// `clients-unasked`: a query for the configs held by clients returns an empty result.
     ClientsUnasked,
     /// `fuzzy-never-told`: clients that watch a pattern get the initial matches but no later changes.
     FuzzyNeverNotified,
@@ -77,7 +77,7 @@ pub enum Bug {
     LoginForgotten,
     /// `no-grace`: the instances of another node are dropped as soon as it cannot be reached.
     NoGrace,
-    /// `never-lagging`: a node that has caught up once considers itself current from then on.
+    /// `never-lagging`: a node that has caught up once never reports itself as lagging again.
     NeverLagging,
     /// `revoked-writes`: a write does not carry the revision of the access data that was checked.
     RevokedWrites,

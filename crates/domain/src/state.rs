@@ -102,7 +102,8 @@ pub struct State {
     tables: Tables,
     reader: Arc<Reader>,
     sessions: Sessions,
-    /// The membership at the applied point, and the index of its entry. `None` before the first one.
+    /// The membership as of the last applied entry, with the index of the entry that set it. `None` before
+    /// the first membership entry.
     membership: Option<(Index, Configuration)>,
     /// Current feature level of the cluster. Commands that require a higher one are rejected.
     level: u32,
@@ -113,12 +114,12 @@ pub struct State {
     /// Config keys with a history but no stable version. For all other keys, a write needs no lookup of the history
     /// head.
     orphans: OrphanedHistories,
-    /// Digest of the state at the applied point, compared between nodes.
+    /// Digest of the state as of the last applied entry, compared between nodes.
     digest: Digest,
     audit: AuditLogState,
     /// The approval rules: which configs can change only through approved proposals.
     rules: Rules,
-    /// All proposals, by number.
+    /// All proposals, by ID.
     proposals: ProposalIndex,
     /// Number of locks that are held or waited for.
     locks: usize,
@@ -203,7 +204,8 @@ impl State {
         self.applied
     }
 
-    /// The membership at the applied point; empty before the first one. A snapshot of the tables must contain it.
+    /// The membership as of the last applied entry; empty before the first membership entry. A snapshot of
+    /// the tables must contain it.
     pub fn configuration(&self) -> Configuration {
         self.membership
             .as_ref()
@@ -221,7 +223,8 @@ impl State {
         &self.tables
     }
 
-    /// Makes everything applied so far durable and returns that point. The log may be compacted up to it.
+    /// Makes everything applied so far durable and returns the durable log position. The log may be compacted
+    /// up to it.
     ///
     /// # Errors
     /// A write or sync failed. Both are fatal: the state must not be used afterwards.

@@ -28,7 +28,7 @@ pub enum Format {
     Json,
     /// YAML 1.1, with any number of documents. Keys must be unique within a mapping.
     Yaml,
-    /// TOML
+    /// TOML 1.1, as Jackson reads it.
     Toml,
     /// XML 1.0 with document type definitions.
     Xml,

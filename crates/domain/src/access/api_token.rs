@@ -1,7 +1,7 @@
 //! API tokens for scripts and tools that cannot log in every few hours: Prometheus, CI, cron jobs.
 //!
-//! The token itself is shown only once; the server stores its hash. A simple hash is enough, because a token consists
-//! of 32 random bytes and cannot be guessed from it.
+//! The token itself is shown only once; the server stores its hash. A simple hash is enough, because a token
+//! consists of 32 random bytes and cannot be recovered from the hash.
 
 use std::fmt;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ pub fn token_name_from_user_name(named: &str) -> &str {
 
 const TOKEN_USER_PREFIX: &str = "token ";
 
-/// Generates a token.
+/// Generates a random API token.
 pub fn new_token() -> String {
     format!(
         "{API_TOKEN_PREFIX}{}",
@@ -57,7 +57,7 @@ pub fn new_token() -> String {
     )
 }
 
-/// Stored data of a token.
+/// The stored data of an API token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiToken {
     /// Hash of the token. The token itself is not stored.

@@ -26,8 +26,8 @@ pub const NAME_BYTES_MAX: usize = 512;
 pub struct User {
     /// Hash of the password.
     pub password: PasswordHash,
-    /// Log index at which the user was created. It distinguishes a user from a deleted one of the same name, whose
-    /// tokens must not be valid any more.
+    /// Log index at which the user was created. It distinguishes a user from a deleted one of the same name,
+    /// whose tokens must no longer be valid.
     pub created: u64,
     /// Tokens issued before this log index are invalid. A password change advances this index.
     pub tokens_since: u64,
@@ -85,41 +85,42 @@ pub enum DirectoryEdit {
     DeleteUser(Box<str>),
     /// Binds a role to a user. A role exists as soon as a user has it.
     Bind {
-        /// The role.
+        /// Name of the role to assign.
         role: Box<str>,
-        /// The user.
+        /// Name of the user who gets the role.
         user: Box<str>,
     },
     /// Removes a role from a user.
     Unbind {
-        /// The role.
+        /// Name of the role to remove.
         role: Box<str>,
-        /// The user.
+        /// Name of the user who loses the role.
         user: Box<str>,
     },
     /// Deletes a role, with its permissions and all bindings of users to it.
     DeleteRole(Box<str>),
     /// Grants a permission to a role.
     Grant {
-        /// The role.
+        /// Name of the role that gets the permission.
         role: Box<str>,
         /// Pattern of the form `namespace:group:type/name`, with `*` as a wildcard.
         resource: Box<str>,
         /// The allowed actions.
         actions: Actions,
-        /// The node settings map external groups to this role, so it exists even if no user has it yet.
+        /// Whether the node settings map external groups to this role, so it exists even if no user has it
+        /// yet.
         is_mapped: bool,
     },
-    /// Revokes a permission. Without such a permission nothing changes.
+    /// Revokes a permission. Does nothing if the role does not have it.
     Revoke {
-        /// The role.
+        /// Name of the role that loses the permission.
         role: Box<str>,
         /// The resource as it was granted.
         resource: Box<str>,
         /// The actions as they were granted.
         actions: Actions,
     },
-    /// Stores the secret that signs tokens, unless there is one already.
+    /// Stores the token signing secret, unless the cluster already has one.
     KeepSecret(Box<str>),
     /// Sets whether applications must log in.
     RequireLogins(bool),
@@ -127,34 +128,34 @@ pub enum DirectoryEdit {
     CreateToken {
         /// Name of the token.
         name: Box<str>,
-        /// The data to be stored.
+        /// Hash, role and expiry of the token.
         token: ApiToken,
     },
-    /// Revokes an API token. Without such a token nothing changes.
+    /// Revokes an API token. Does nothing if the token does not exist.
     RevokeToken(Box<str>),
     /// Changes the token signing secrets.
     ChangeSecrets(SecretsChange),
-    /// Deletes the former secrets that have expired by this Unix time, in seconds.
+    /// Deletes the retired signing secrets that have expired by this Unix time, in seconds.
     ForgetSecrets(u64),
     /// Records the first login of an external account, or a login with changed roles.
     CompanyLogin(ExternalLogin),
     /// Links a user to an external account and disables its password.
     Link {
-        /// The user.
+        /// Name of the user to link.
         user: Box<str>,
-        /// The account.
+        /// The SSO or LDAP account to link.
         account: Account,
     },
     /// Records the status of an external account without changing its roles. Requires feature level 4.
     CompanyAnswer {
-        /// The account.
+        /// The SSO or LDAP account whose status is recorded.
         account: Account,
         /// Login time, as Unix time in milliseconds; `None` if the account is deleted or disabled.
         login_ms: Option<i64>,
     },
     /// Locks or unlocks a user.
     LockUser {
-        /// The user.
+        /// Name of the user to lock or unlock.
         user: Box<str>,
         /// Whether to lock the user, which blocks logins and revokes its tokens.
         locked: bool,
@@ -200,16 +201,16 @@ pub enum DirectoryChange {
     User(Arc<str>, Option<User>),
     /// A role binding was added or removed.
     Binding {
-        /// The role.
+        /// Name of the role.
         role: Arc<str>,
-        /// The user.
+        /// Name of the user.
         user: Arc<str>,
         /// Whether the user has the role after the change.
         there: bool,
     },
     /// A permission was granted or revoked.
     Permission {
-        /// The role.
+        /// Name of the role.
         role: Arc<str>,
         /// Pattern of the resources.
         resource: Arc<str>,
@@ -218,7 +219,7 @@ pub enum DirectoryChange {
         /// Whether the role has the permission after the change.
         there: bool,
     },
-    /// The cluster got its first administrator.
+    /// The first administrator was created.
     Begun,
     /// The secret that signs tokens.
     Secret(Arc<str>),
@@ -226,9 +227,9 @@ pub enum DirectoryChange {
     LoginsRequired(bool),
     /// The new data of an API token; `None` for a revoked one.
     Token(Arc<str>, Option<ApiToken>),
-    /// The signing secrets other than the cluster's own.
+    /// The configured and retired token signing secrets.
     Secrets(Arc<TokenSecrets>),
-    /// See [`Directory::revision`].
+    /// The log index of the last change; see [`Directory::revision`].
     Revision(u64),
 }
 
@@ -239,20 +240,21 @@ type PermissionRule = (Arc<str>, Actions);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
     users: BTreeMap<Arc<str>, Arc<User>>,
-    /// The roles of each user that has any. The sets are shared with the previous version of the directory and copied
-    /// on a change.
+    /// Role names by user, omitting users without roles. The sets are shared with the previous version of the
+    /// directory and copied on a change.
     roles: BTreeMap<Arc<str>, Arc<BTreeSet<Arc<str>>>>,
-    /// The permissions of each role that has any: resource and actions.
+    /// Resource patterns and actions by role, omitting roles without permissions.
     permissions: BTreeMap<Arc<str>, Arc<BTreeSet<PermissionRule>>>,
     begun: bool,
     secret: Option<Arc<str>>,
-    /// Secrets besides `secret`.
+    /// The configured and retired token signing secrets.
     secrets: Arc<TokenSecrets>,
     logins_required: bool,
     revision: u64,
     /// API tokens by name.
     tokens: HashMap<Arc<str>, Arc<ApiToken>>,
-    /// Names of the tokens as users (see [`api_token`](super::api_token)), by the hash of the token.
+    /// Maps the hash of each API token to the user name that represents it; see
+    /// [`api_token`](super::api_token).
     token_names: HashMap<TokenHash, Arc<str>>,
     /// Names of the users with external accounts, by source and account ID.
     pub(super) accounts: HashMap<Arc<str>, Arc<NamesById>>,
@@ -451,7 +453,7 @@ impl Directory {
         Ok(vec![binding_change(role, user, true)])
     }
 
-    /// Rejects a change that would remove this user as the last administrator.
+    /// Rejects the removal of this user if no other administrator would remain.
     pub(super) fn ensure_other_administrator(&self, user: &str) -> Result<(), DirectoryError> {
         self.ensure_administrator_remains(ADMINISTRATOR_ROLE, |one| one != user)
     }
@@ -537,12 +539,12 @@ impl Directory {
         self.begun
     }
 
-    /// The secret that signs tokens if the settings do not contain one.
+    /// The generated token signing secret, which is used if no secret is configured.
     pub fn secret(&self) -> Option<&Arc<str>> {
         self.secret.as_ref()
     }
 
-    /// Additional secrets whose tokens are accepted.
+    /// The configured and retired signing secrets, which are also accepted for token verification.
     pub fn secrets(&self) -> &Arc<TokenSecrets> {
         &self.secrets
     }
@@ -657,7 +659,7 @@ impl Directory {
         Some((named, self.token_by_user_name(named)?))
     }
 
-    /// The API token that appears under this user name.
+    /// The API token that this user name represents.
     pub fn token_by_user_name(&self, named: &str) -> Option<&ApiToken> {
         self.token(token_name_from_user_name(named))
     }

@@ -32,15 +32,16 @@ pub struct Account {
 /// Data from the latest login with an external account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExternalUser {
-    /// The account.
+    /// Source, ID and name of the external account.
     pub account: Account,
     /// Roles mapped from the account's groups, in ascending order.
     pub roles: Arc<[Arc<str>]>,
-    /// The provider did not report the groups, so no roles are mapped.
+    /// Whether the identity provider did not report the groups, so no roles are mapped.
     pub lacks_groups: bool,
     /// Time of the latest stored login, as Unix time in milliseconds; 0 before the first login.
     pub login_ms: i64,
-    /// The LDAP directory has since reported the account as deleted or disabled. Requires feature level 4.
+    /// Whether the LDAP server has reported the account as deleted or disabled since the last login. Requires
+    /// feature level 4.
     pub has_left: bool,
 }
 
@@ -125,7 +126,8 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
-    /// Records a login without changes or, if `login_ms` is `None`, that the account is deleted or disabled.
+    /// Records the time of a login that changed no roles or, if `login_ms` is `None`, that the account is
+    /// deleted or disabled.
     pub(super) fn record_account_status(
         &self,
         account: &Account,

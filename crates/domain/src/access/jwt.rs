@@ -17,9 +17,9 @@ const JWT_BYTES_MAX: usize = 64 << 10;
 pub struct Jwt<'t> {
     /// The header, which describes the signature.
     pub header: JwtHeader,
-    /// The signing input.
+    /// The signed bytes: the encoded header and claims.
     pub signed: &'t [u8],
-    /// The signature.
+    /// The decoded signature.
     pub signature: Vec<u8>,
     claims: &'t str,
 }

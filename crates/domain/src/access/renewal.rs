@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::directory::User;
 use super::token::Claims;
 
-/// Maximum number of logged-out sessions to track. Beyond it, the session whose tokens expire first is evicted.
+/// Maximum number of logged-out sessions to track. Above this limit, the session whose tokens expire first is
+/// evicted.
 const REVOKED_SESSIONS_MAX: usize = 10_000;
 
 /// Maximum lifetime of a session even if it is in use, in seconds. A stolen cookie is useless afterwards.

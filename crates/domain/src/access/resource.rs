@@ -100,7 +100,7 @@ pub struct Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    /// A config.
+    /// Creates the permission resource for a config.
     pub fn config(key: &'a ConfigKey) -> Resource<'a> {
         Resource {
             namespace: key.namespace(),
@@ -110,7 +110,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// A service.
+    /// Creates the permission resource for a service.
     pub fn service(key: &'a ServiceKey) -> Resource<'a> {
         Resource {
             namespace: key.namespace(),
@@ -120,8 +120,8 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// An MCP server, agent, prompt or skill; without a name, all of them in the namespace. Clients sign these requests
-    /// with the default group.
+    /// Creates the permission resource for an MCP server, agent, prompt or skill. Without a name, it covers
+    /// all AI resources in the namespace. Clients sign these requests with the default group.
     pub fn ai(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
         Resource {
             namespace: namespace.as_str(),

@@ -16,13 +16,13 @@ use std::sync::Arc;
 /// Maximum number of configured secrets that the cluster stores. Part of the log format.
 pub const CONFIGURED_SECRETS_MAX: usize = 8;
 
-/// Maximum number of former secrets; beyond it the oldest are dropped. Part of the log format.
+/// Maximum number of retired secrets; above this limit, the oldest are dropped. Part of the log format.
 const FORMER_SECRETS_MAX: usize = 16;
 
 /// Maximum length of a secret in bytes.
 pub const SECRET_LENGTH_MAX: usize = 4_096;
 
-/// Signing secrets other than the cluster's own. All are base64-encoded.
+/// Token signing secrets other than the one that the cluster generated. All are base64-encoded.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct TokenSecrets {
     /// Name of the cluster for which the cluster secret was generated; empty before feature level 3. If it differs from
@@ -39,9 +39,9 @@ pub struct TokenSecrets {
 /// A secret that no longer signs tokens.
 #[derive(Clone, PartialEq, Eq)]
 pub struct FormerSecret {
-    /// The secret.
+    /// The base64-encoded secret.
     pub secret: Arc<str>,
-    /// Time until which its tokens are accepted, as Unix time in seconds.
+    /// Time until which tokens signed with this secret are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
 
@@ -50,7 +50,7 @@ pub struct FormerSecret {
 pub struct SecretsChange {
     /// Name of the cluster.
     pub cluster: Box<str>,
-    /// A new secret for the cluster.
+    /// A newly generated signing secret for the cluster.
     pub made: Box<str>,
     /// Secrets configured in the settings of the node.
     pub set: Vec<Box<str>>,
@@ -69,7 +69,7 @@ impl TokenSecrets {
                 .eq(set.iter().map(AsRef::as_ref))
     }
 
-    /// Returns whether any former secret has expired.
+    /// Returns whether any retired secret has expired.
     pub fn has_expired_secret(&self, now_s: u64) -> bool {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
@@ -114,7 +114,7 @@ impl TokenSecrets {
         }
     }
 
-    /// Returns a copy without the expired former secrets.
+    /// Returns a copy without the retired secrets that have expired.
     pub(super) fn without_expired(&self, now_s: u64) -> TokenSecrets {
         let mut left = self.clone();
         left.former.retain(|former| former.until_s > now_s);

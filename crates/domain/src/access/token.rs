@@ -32,7 +32,7 @@ pub struct Claims {
     /// Log index at which the user was created, see [`super::User::created`].
     #[serde(rename = "uid")]
     pub created: u64,
-    /// Log index applied by the node at the time of the login. The token is invalid if it is below
+    /// Log index applied by the node at the time of the login. The token is invalid if this index is below
     /// [`super::User::tokens_since`].
     #[serde(rename = "at")]
     pub issued: u64,
@@ -81,7 +81,7 @@ pub enum KeyError {
 pub struct TokenKeys {
     signs: SigningKey,
     accepted: Vec<AcceptedKey>,
-    /// The secrets in base64, as they were given.
+    /// The base64-encoded secrets, as configured.
     secrets: Vec<Box<str>>,
 }
 

@@ -31,7 +31,7 @@ impl VisibilityFilter {
             let mut parts = pattern.splitn(3, ':').skip(1);
             match (parts.next(), parts.next()) {
                 (Some(of_group), Some(_)) => matches(of_group, group),
-                // In a pattern with fewer colons, a `*` also stands for the group.
+                // If the pattern has no separate group part, its `*` can match the group.
                 _ => true,
             }
         })
@@ -83,7 +83,7 @@ fn may_match(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
     let mut parts = pattern.splitn(3, ':');
     let first = parts.next().unwrap_or_default();
     let (_group, last) = (parts.next(), parts.next());
-    // In a pattern with fewer colons, a `*` also stands for the missing parts.
+    // If the pattern has fewer than three parts, its `*` can match the missing parts.
     let Some(last) = last else {
         return pattern.contains('*');
     };

@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 use super::{Object, array_field, format_utc_timestamp, string_field, summary};
 use crate::model::address;
 
-/// Group of the summaries.
+/// Config group of the agent summaries.
 pub const AGENT_SUMMARY_GROUP: &str = "agent";
-/// Group of the cards.
+/// Config group of the agent cards.
 pub const AGENT_CARD_GROUP: &str = "agent-version";
-/// Tag of a summary.
+/// Tag of the configs that store agent summaries.
 pub const AGENT_TAG: &str = "nacos.internal.config=agent";
-/// Tag of a card.
+/// Tag of the configs that store agent cards.
 pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
 /// Group of the services whose instances are the endpoints of an agent version.
 pub const AGENT_ENDPOINT_GROUP: &str = "agent-endpoints";
@@ -94,7 +94,8 @@ pub fn service_name(name: &str, version: &str) -> String {
 /// Reason why a card is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidAgentCard {
-    /// A field is missing. Nacos clients look for these names: for some of them they resend the card in the old format.
+    /// A field is missing. Nacos clients parse the field name in the message, and for some fields resend the
+    /// card in the old format.
     #[error("Required parameter 'agentCard.{0}' is not present")]
     Missing(&'static str),
     /// The name is invalid.
@@ -175,7 +176,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
         .iter()
         .filter_map(Value::as_object);
     for mut other in others.map(with_both_transport_fields) {
-        // Old cards often repeat the preferred interface in the list of the others.
+        // Cards from before A2A 1.0 often repeat the preferred interface in `additionalInterfaces`.
         if string_field(&other, "url") == Some(url) && string_field(&other, "transport") == Some(transport) {
             continue;
         }
@@ -249,7 +250,7 @@ fn normalize_extended_card_flag(card: &mut Object) {
 pub struct Endpoint {
     /// Host name or IP address.
     pub address: String,
-    /// Port.
+    /// Port on which the agent listens.
     pub port: u16,
     /// Metadata of the instance, see [`Endpoint::build_instance_metadata`].
     pub metadata: Vec<(String, String)>,
@@ -372,8 +373,8 @@ impl Summary {
         summary::versions(&self.0)
     }
 
-    /// The version for clients that specify none. Nacos servers can leave an agent without a latest version; then the
-    /// highest is used.
+    /// The version served when a client does not request one. Nacos servers can leave an agent without a
+    /// latest version; then the highest is used.
     pub fn latest(&self) -> Option<&str> {
         summary::latest(&self.0)
     }

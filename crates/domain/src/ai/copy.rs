@@ -148,8 +148,8 @@ impl std::fmt::Display for ExportedAiVersion {
 }
 
 impl Resource {
-    /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if there is no version with
-    /// that number.
+    /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if the resource does
+    /// not have that version.
     pub fn differences(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self

@@ -171,12 +171,12 @@ pub struct ServiceRef {
     pub group: String,
     /// Name of the service.
     pub service: String,
-    /// Protocol of its instances, if it is known.
+    /// Protocol of the service's instances, if known.
     pub protocol: Option<String>,
 }
 
 impl ServiceRef {
-    /// Parses a reference. All three parts of the name are required.
+    /// Parses a service reference. The namespace, group and service name are required.
     pub fn read(value: &Value) -> Option<ServiceRef> {
         let fields = value.as_object()?;
         let part = |name| string_field(fields, name).map(str::to_owned);
@@ -202,7 +202,8 @@ impl ServiceRef {
     }
 }
 
-/// Name of the MCP server, in the service's namespace, for which the registry creates this service.
+/// Returns the name of the MCP server that owns a generated service. The server is in the service's
+/// namespace.
 pub fn owning_server_name(service: &ServiceKey) -> Option<String> {
     server_name_from_service(service.name()).filter(|_| service.group() == MCP_ENDPOINT_GROUP)
 }
@@ -222,7 +223,7 @@ fn server_name_from_service(service: &str) -> Option<String> {
     Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
 }
 
-/// The service in which the instances that serve a version register.
+/// Returns the service in which the backend instances of an MCP server version register.
 pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
     let remote = server.get("remoteServerConfig")?.as_object()?;
     // With the protocol `http`, the backend is an application that does not speak MCP. A gateway in front of it serves
@@ -363,7 +364,8 @@ impl Summary {
         summary::versions(&self.0)
     }
 
-    /// The version for clients that specify none. Falls back to the highest version if none is marked as latest.
+    /// The version served when a client does not request one. Falls back to the highest version if none is
+    /// marked as latest.
     pub fn latest(&self) -> Option<&str> {
         summary::latest(&self.0)
     }
@@ -430,7 +432,7 @@ impl Summary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// Adds the fields that clients receive with a version to its specification.
+    /// Adds the computed response fields to the specification of a version.
     pub fn add_response_fields(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
         let shown = [
             ("id", Some(id.into())),

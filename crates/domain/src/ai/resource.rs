@@ -48,7 +48,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Both kinds.
+    /// All AI resource kinds.
     pub const ALL: [Kind; 2] = [Kind::Prompt, Kind::Skill];
 
     /// Parses the output of [`Kind::as_str`].
@@ -56,7 +56,7 @@ impl Kind {
         Kind::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
 
-    /// `prompt` or `skill`
+    /// Returns the name of the kind: `prompt` or `skill`.
     pub fn as_str(self) -> &'static str {
         match self {
             Kind::Prompt => "prompt",
@@ -164,17 +164,17 @@ pub struct Content {
 /// A conditional write of a resource, as proposed to the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AiResourceWrite {
-    /// The resource.
+    /// Kind, namespace and name of the resource.
     pub key: Key,
     /// Revision that the change is based on; 0 for a new resource. The change is rejected if the revision differs.
     pub expected: u64,
     /// The resource after the change; `None` removes it with all contents.
     pub resource: Option<Resource>,
-    /// Contents by version. `None` removes one.
+    /// New content by version. `None` deletes the content of that version.
     pub contents: Vec<(Box<str>, Option<Bytes>)>,
 }
 
-/// Contents by version that a change stores; `None` removes one.
+/// The new content of each changed version. `None` deletes the content of that version.
 pub type VersionContentChanges = Vec<(Box<str>, Option<Bytes>)>;
 
 /// Reason why a change is rejected.
@@ -195,7 +195,7 @@ pub enum AiResourceError {
     /// The state of the version does not allow this change.
     #[error("version {version} is {}: this operation requires {wanted}", state.as_str())]
     State {
-        /// The version.
+        /// The version number.
         version: Box<str>,
         /// State of the version.
         state: State,
@@ -321,7 +321,8 @@ impl Resource {
         Ok((version, contents))
     }
 
-    /// Returns the requested version number, or the next one, if it is available.
+    /// Returns the requested version number or, by default, the next one. Fails if the number is not
+    /// available.
     fn available_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
         let version: Box<str> = match wanted {
             Some(text) => {
@@ -360,8 +361,8 @@ impl Resource {
         self.latest().or(self.versions.last())
     }
 
-    /// Chooses the version for a skill upload, which may specify one. If that is not higher than all published
-    /// versions, the next version is used.
+    /// Chooses the version for a skill upload. If the version declared in the upload is not higher than all
+    /// published versions, the next version is used.
     pub fn choose_upload_version(&self, named: Option<Version>) -> Version {
         let newest = self
             .highest_published_version()
@@ -400,7 +401,7 @@ impl Resource {
         old.into_iter().map(|version| (version, None)).collect()
     }
 
-    /// The version that follows the highest one.
+    /// Returns the next version number after the highest existing version.
     pub fn next_version(&self) -> Version {
         let versions = self.versions.iter();
         let greatest = versions

@@ -110,7 +110,7 @@ pub enum InvalidSkill {
     Version {
         /// File and line.
         place: String,
-        /// The version as it is written.
+        /// The invalid version string from the file.
         version: String,
     },
     /// The name is invalid.
@@ -128,7 +128,7 @@ pub struct Skill {
     /// The version declared in `SKILL.md` or in the adjacent `_meta.json`. A parse error is relevant only when a new
     /// version is created.
     pub version: Result<Option<Version>, InvalidSkill>,
-    /// Files of the skill, with [`SKILL_MD_FILE_NAME`].
+    /// Files of the skill, including [`SKILL_MD_FILE_NAME`].
     pub files: Files,
 }
 

@@ -20,7 +20,8 @@ pub(super) fn versions(summary: &Object) -> impl Iterator<Item = &str> {
     versions.filter_map(|detail| string_field(detail.as_object()?, "version"))
 }
 
-/// The version for clients that specify none. Falls back to the highest version if none is marked as latest.
+/// The version served when a client does not request one. Falls back to the highest version if none is marked
+/// as latest.
 pub(super) fn latest(summary: &Object) -> Option<&str> {
     let published = string_field(summary, LATEST_VERSION_FIELD);
     published.or_else(|| versions(summary).max_by(|one, other| version::compare(one, other)))

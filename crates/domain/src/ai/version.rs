@@ -129,7 +129,7 @@ fn pre_release_sort_keys(pre_release: &str) -> impl Iterator<Item = (bool, u64, 
         })
 }
 
-/// Compares arbitrary strings: valid versions sort after all others.
+/// Compares two strings as versions. Invalid versions sort before valid ones.
 pub fn compare(one: &str, other: &str) -> Ordering {
     let versions = (Version::parse_short(one), Version::parse_short(other));
     versions.0.cmp(&versions.1).then_with(|| one.cmp(other))

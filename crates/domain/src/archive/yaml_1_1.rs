@@ -15,7 +15,8 @@ pub(super) struct ReplacedCharacters {
     stand_in: Option<char>,
 }
 
-/// Converts the text to YAML 1.2; `None` if it contains none of these characters.
+/// Converts the text to YAML 1.2; `None` if it contains no characters that the two versions treat
+/// differently.
 pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
     if !text.contains(YAML_1_1_LINE_BREAKS) && !text.contains(BYTE_ORDER_MARK) {
         return None;

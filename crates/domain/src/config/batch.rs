@@ -12,7 +12,7 @@ use crate::model::{ConfigKey, Md5};
 /// One change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The change.
+    /// The publish or removal to apply.
     pub change: StepChange,
     /// Precondition of the change.
     pub expected: StepPrecondition,
@@ -67,7 +67,7 @@ pub struct ValidatedStep<'a> {
     pub before: StoredConfigVersions,
     /// Result of the step.
     pub edit: ConfigChangeResult,
-    /// Author, time, address and reason.
+    /// Author, time, client address and reason of the change.
     pub authorship: &'a Authorship,
 }
 
@@ -77,7 +77,7 @@ impl Step {
         matches!(&self.change, StepChange::Remove(removal) if removal.variant.is_some())
     }
 
-    /// Publishes a version.
+    /// Creates a step that publishes a config version.
     pub fn publish(publish: Publish, expected: StepPrecondition) -> Step {
         Step {
             change: StepChange::Publish(Box::new(publish)),
@@ -85,7 +85,7 @@ impl Step {
         }
     }
 
-    /// Removes a version.
+    /// Creates a step that removes a config version.
     pub fn remove(removal: Removal, expected: StepPrecondition) -> Step {
         Step {
             change: StepChange::Remove(removal),

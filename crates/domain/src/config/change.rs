@@ -86,9 +86,9 @@ pub enum PublishPrecondition {
 /// values (nacos-protocol.md, "Configs over HTTP").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
-    /// The config.
+    /// Key of the config to publish.
     pub key: ConfigKey,
-    /// UTF-8 text.
+    /// The config content, in UTF-8.
     pub content: Bytes,
     /// MD5 of the content, computed by the proposer.
     pub md5: Md5,
@@ -113,10 +113,10 @@ pub struct Publish {
     pub expectation: PublishPrecondition,
     /// The version to publish.
     pub variant: VersionSelector,
-    /// History imported from another registry, oldest first. It becomes the start of the config's history if that is
-    /// empty. Requires feature level 3.
+    /// History imported from another registry, oldest first. It is stored only if the config has no history
+    /// yet. Requires feature level 3.
     pub earlier: Vec<ImportedChange>,
-    /// Author, time, address and reason.
+    /// Author, time, client address and reason of the change.
     pub authorship: Authorship,
 }
 
@@ -125,7 +125,7 @@ pub struct Publish {
 pub struct ImportedChange {
     /// Kind of the change.
     pub operation: Operation,
-    /// The content, see [`Operation`].
+    /// The config content before or after the change, depending on the [`Operation`].
     pub content: Bytes,
     /// Attributes of the version. `purpose`, `effect` and `schema` are not stored.
     pub attributes: Attributes,
@@ -228,11 +228,11 @@ impl Publish {
 /// A removal of one version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// The config.
+    /// Key of the config to remove.
     pub key: ConfigKey,
     /// Name of the gray version; `None` for the stable version.
     pub variant: Option<String>,
-    /// Author, time, address and reason.
+    /// Author, time, client address and reason of the change.
     pub authorship: Authorship,
 }
 

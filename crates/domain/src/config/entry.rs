@@ -19,8 +19,8 @@ pub struct Entry {
     pub key: ConfigKey,
     /// ID of the config.
     pub id: ConfigId,
-    /// UTF-8 text. It must have its own allocation, since a slice would keep an entire log entry or network frame in
-    /// memory.
+    /// The config content, in UTF-8. It must have its own allocation, since a slice would keep an entire log
+    /// entry or network frame in memory.
     pub content: Bytes,
     /// MD5 of the content.
     pub md5: Md5,

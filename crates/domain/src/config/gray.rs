@@ -19,7 +19,7 @@ pub const GRAY_VERSIONS_MAX: usize = 10;
 pub const BETA_GRAY_NAME: &str = "beta";
 /// Name prefix of tag-based gray versions.
 pub const TAG_PREFIX: &str = "tag_";
-/// Version of the rules, except those of [`RuleKind::LabelTerms`].
+/// Format version of all gray rules, except those of [`RuleKind::LabelTerms`].
 pub const RULE_VERSION: &str = "1.0.0";
 /// Maximum length of a gray version's name, in bytes. Names of beta and tag versions are always shorter.
 pub const NAME_MAX: usize = 128;
@@ -44,7 +44,7 @@ pub struct Gray {
     pub rule: GrayRule,
     /// ID of the gray version.
     pub id: ConfigId,
-    /// UTF-8 text in its own allocation, see [`super::Entry::content`].
+    /// The content in UTF-8, in its own allocation; see [`super::Entry::content`].
     pub content: Bytes,
     /// MD5 of the content.
     pub md5: Md5,
@@ -87,7 +87,7 @@ pub enum RuleKind {
     Tag,
     /// Matches clients whose connection has the labels. Requires feature level 2.
     Label,
-    /// Like `Label`, in the format of Nacos 3.2. Requires feature level 3.
+    /// Matches clients by a label expression in the Nacos 3.2 format (`tagv2`). Requires feature level 3.
     LabelTerms,
     /// A kind unknown to this version. It matches no client.
     Other(Box<str>),
@@ -105,7 +105,7 @@ impl RuleKind {
         }
     }
 
-    /// The name on the wire.
+    /// Returns the name of the rule kind in the Nacos API.
     pub fn as_str(&self) -> &str {
         match self {
             RuleKind::Beta => "beta",
@@ -239,7 +239,7 @@ pub struct Client<'a> {
     pub ip: &'a str,
     /// Tag (`Vipserver-Tag` header), if there is one.
     pub tag: Option<&'a str>,
-    /// Labels of its connection; `None` for requests over HTTP.
+    /// Labels of the client's gRPC connection; `None` for requests over HTTP.
     pub labels: Option<&'a ClientLabels>,
 }
 

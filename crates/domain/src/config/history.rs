@@ -63,7 +63,7 @@ impl Operation {
 pub struct ConfigHistoryRow {
     /// ID of the row.
     pub id: HistoryId,
-    /// The config.
+    /// Key of the changed config.
     pub key: ConfigKey,
     /// ID of the config or gray version at the time of the change.
     pub config_id: ConfigId,
@@ -71,7 +71,7 @@ pub struct ConfigHistoryRow {
     pub operation: Operation,
     /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
     pub variant: VersionSelector,
-    /// The content, see [`Operation`].
+    /// The config content before or after the change, depending on the [`Operation`].
     pub content: Bytes,
     /// MD5 of `content`.
     pub md5: Md5,

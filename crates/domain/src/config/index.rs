@@ -35,14 +35,14 @@ pub(super) struct IndexedConfigName {
     hashes: NameHashes,
 }
 
-/// Hashes of the group and the Data ID. A search for one name among a million reads only these.
+/// Hashes of the group and the Data ID. A search for one name among a million compares only these hashes.
 #[derive(Clone, Copy, Debug)]
 struct NameHashes {
     group: u32,
     data_id: u32,
 }
 
-/// The conditions of a query on names, prepared for checking a large number of them.
+/// The group and Data ID conditions of a query, prepared for matching many configs.
 #[derive(Debug)]
 pub(super) struct NameMatcher<'a> {
     query: &'a Query,
@@ -161,7 +161,8 @@ impl Index {
         }
     }
 
-    /// The chunk to which an ID belongs, and the position in it of the first ID that is not lower.
+    /// Returns the chunk for an ID, and the position of the first entry in that chunk with an equal or higher
+    /// ID.
     fn locate_id(&self, id: ConfigId) -> (usize, usize) {
         let behind = self.pieces.partition_point(|piece| piece[0].id <= id);
         let number = behind.saturating_sub(1);

@@ -23,8 +23,8 @@ const SHARDS: usize = 64;
 /// are scanned.
 const GROUPS_PROBED_MAX: usize = 1_024;
 
-/// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
-/// (docs/reference/benchmarks.md).
+/// Memory overhead of a config or gray version, excluding its content and including its share of the table
+/// indexes (docs/reference/benchmarks.md).
 const CONFIG_OVERHEAD_BYTES: usize = 700;
 
 /// All applied configs and gray versions.
@@ -38,11 +38,11 @@ pub struct Store {
     shards: Vec<RwLock<HashSet<KeyedEntry, SecretHash>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
-    /// Gray versions of the configs that have any. The stable version may be missing.
+    /// Gray versions by config. A config can have gray versions without a stable version.
     grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
-    /// Number of keys in `grays`. While it is 0, which is usual, reads skip the lookup there.
+    /// Number of keys in `grays`. While it is 0, which is usual, reads skip the gray version lookup.
     grays_len: AtomicUsize,
-    /// See [`Store::bytes`].
+    /// Approximate memory usage of all configs and gray versions, in bytes.
     bytes: AtomicUsize,
 }
 
@@ -509,7 +509,7 @@ mod tests {
         );
     }
 
-    /// Property: every page is the corresponding part of the list made by a plain search over all configs.
+    /// Property: every page equals the corresponding slice of the result of a full scan.
     #[test]
     fn pages_are_slices_of_full_result() {
         let store = Store::default();

@@ -10,9 +10,10 @@ use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, Recor
 pub struct OriginDigest {
     /// The node run that owns the records.
     pub origin: Origin,
-    /// All changes up to this revision are known.
+    /// The sender has all changes of the origin up to this revision.
     pub known: Revision,
-    /// The newest known change. It is above `known` if it arrived out of order.
+    /// Revision of the newest change that the sender has. Earlier changes may be missing if it arrived out of
+    /// order.
     pub newest: Revision,
     /// Digest of the records.
     pub sums: Box<[u64; BUCKET_COUNT]>,
@@ -39,11 +40,12 @@ pub struct IncompleteData {
 pub enum Message {
     /// First message of a stream.
     Hello {
-        /// The sender.
+        /// Node ID and boot number of the sender.
         origin: Origin,
-        /// The sender's state of the peer's records: the peer's run and the last known revision.
+        /// The receiver's origin as last seen by the sender, and the revision up to which the sender has its
+        /// records.
         knows: Option<(Origin, Revision)>,
-        /// Set if the sender has no complete data to offer.
+        /// Set if the sender's instance data is incomplete.
         lacks: Option<IncompleteData>,
     },
     /// Changes made by the sender. Peers that have acknowledged the same revision share one batch.
@@ -52,7 +54,7 @@ pub enum Message {
     Known {
         /// The node run that owns the changes.
         origin: Origin,
-        /// All changes up to this revision are known.
+        /// The sender has all changes of the origin up to this revision.
         known: Revision,
         /// If true, the receiver must resume from `known`: a batch was rejected, or fetched buckets have superseded the
         /// changes.
@@ -60,11 +62,11 @@ pub enum Message {
     },
     /// Digests of all records that the sender has, its own first. Also serves as a heartbeat.
     Verify {
-        /// One item for each origin.
+        /// One digest for each node run whose records the sender has.
         heard: Vec<OriginDigest>,
         /// The sender's logical time.
         times: LogicalTimes,
-        /// As in [`Message::Hello`].
+        /// Set if the sender's instance data is incomplete.
         lacks: Option<IncompleteData>,
         /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
         /// differing buckets of the sender's own records, and acknowledge the revision that it has reached.

@@ -22,7 +22,8 @@ const BATCHES_IN_FLIGHT_MAX: usize = 4;
 /// Maximum number of records sent in response to [`Message::Ask`] in one call. The bucket that reaches the limit is
 /// still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
-/// Maximum number of pending bucket requests per peer. Beyond it, all are sent immediately.
+/// Maximum number of pending bucket requests per peer. Above this limit, all requested buckets are sent
+/// immediately.
 const PENDING_BUCKET_REQUESTS_MAX: usize = 16 * BUCKET_COUNT;
 /// Interval at which digests are sent, in milliseconds.
 const VERIFY_INTERVAL_MS: u64 = 5_000;
@@ -30,10 +31,9 @@ const VERIFY_INTERVAL_MS: u64 = 5_000;
 const HEARTBEAT_INTERVAL_MS: u64 = 1_000;
 /// A stream without a message for this many milliseconds is considered dead.
 const PEER_TIMEOUT_MS: u64 = 5_000;
-/// If a peer is still sending its records when this node's wait for clients would end, the wait is extended repeatedly
-/// by this many milliseconds.
+/// Step by which the loading phase is extended while a peer is still sending its records, in milliseconds.
 const LOAD_EXTENSION_MS: u64 = 1_000;
-/// Time for which the records of a node that no other node can reach are kept, in milliseconds.
+/// How long the records of a node are kept after it becomes unreachable for all other nodes, in milliseconds.
 ///
 /// Clients need up to 14 s to notice that their connection is dead, then back off and register again. The Python SDK
 /// does so only every 30 s; its version 2.0 needs another 10 s to detect the broken connection. Instances that died
@@ -48,9 +48,9 @@ const ADOPT_AFTER_MS: u64 = GRACE_PERIOD_MS - 15_000;
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
 /// Time after which a starting node stops waiting for a peer with data, in milliseconds.
 const LOAD_TIMEOUT_MS: u64 = 5_000;
-/// Time for which readers must wait after a start if no other node has sent its records, in milliseconds. By then the
-/// clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "Failure handling";
-/// the Rust SDK takes 13 s).
+/// How long reads are blocked after startup if no other node has sent its records, in milliseconds. By then
+/// the clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "Failure
+/// handling"; the Rust SDK takes 13 s).
 pub const CLIENT_REDO_WAIT_MS: u64 = 15_000;
 
 /// A message to send.
@@ -58,7 +58,7 @@ pub const CLIENT_REDO_WAIT_MS: u64 = 15_000;
 pub struct OutgoingMessage {
     /// ID of the receiving node.
     pub to: u64,
-    /// The message.
+    /// The replication message to send.
     pub message: Message,
 }
 
@@ -76,7 +76,7 @@ pub struct DistroStats {
 /// State of a peer while its stream is open.
 #[derive(Debug)]
 struct Peer {
-    /// The peer as an origin; `None` before its first message.
+    /// Node ID and boot number of the peer; `None` before its first message.
     origin: Option<Origin>,
     /// The peer has acknowledged this node's changes up to this revision.
     confirmed: Revision,
@@ -85,8 +85,8 @@ struct Peer {
     in_flight: usize,
     /// True while the peer is fetching buckets. Afterwards it reports the revision to resume from.
     waits: bool,
-    /// The peer's newest own change when it first sent its digest. This node is loading until it has received all
-    /// changes up to it.
+    /// The peer's latest revision at the time when it first sent its digest. This node is loading until it
+    /// has received all changes up to it.
     load_to: Option<Revision>,
     heard_ms: u64,
     said_ms: u64,
@@ -123,7 +123,7 @@ pub struct Distro {
     /// For each node, the newest run whose records were dropped locally. These records are not accepted again from
     /// other nodes, which may drop them slightly later.
     given_up: BTreeMap<u64, u64>,
-    /// Members that shared the responsibility for services at the last check.
+    /// The members among which services were distributed at the last check.
     lived: BTreeSet<u64>,
     verified_ms: u64,
     stamps: PendingStamps,
@@ -131,7 +131,7 @@ pub struct Distro {
     lost: bool,
     /// When this node started loading; `None` once it has finished.
     loading_since: Option<u64>,
-    /// True once a peer with complete data has sent all of it.
+    /// True once this node has finished loading from a peer with complete data.
     fed: bool,
     /// This node's changes are persisted up to this revision; `None` if they are not persisted.
     kept: Option<Revision>,
@@ -217,7 +217,7 @@ impl Distro {
         })
     }
 
-    /// Connected members and this node. They share the responsibility for services.
+    /// Returns this node and all connected members. Services are distributed among these nodes.
     pub fn live_members(&self) -> impl Iterator<Item = u64> {
         let heard = self.peers.iter().filter(|(_, peer)| peer.origin.is_some());
         heard.map(|(id, _)| *id).chain([self.me.node])
@@ -335,7 +335,8 @@ impl Distro {
                 begin_again,
             } => {
                 if peer.lacks.is_some() && lacks.is_none() {
-                    // The peer now has complete data, so its current revision becomes the load target.
+                    // The peer now has complete data, so this node must load up to the peer's current
+                    // revision.
                     peer.load_to = None;
                 }
                 peer.lacks = lacks;
@@ -362,8 +363,8 @@ impl Distro {
                     registry.raise_to_peer_stamp(now_ms, &service, stamp);
                 }
             }
-            // The message is ignored: its sender is not the origin that it names, or it refers to another run of this
-            // node.
+            // The message is ignored: its origin does not match the sender, or it refers to a different run
+            // of this node.
             Message::Hello { .. } | Message::Changes(_) | Message::Known { .. } => {}
         }
     }
@@ -551,7 +552,7 @@ impl Distro {
         let may_drop =
             self.is_connected_to_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
         let origins: Vec<Origin> = registry.origins().map(|(origin, _, _)| origin).collect();
-        // While records are still being fetched, the time for which their origin was unreachable is already known.
+        // An origin can be known to be unreachable before its records have been fetched.
         let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
         self.absent
             .retain(|origin, _| origins.contains(origin) || fetched(origin));

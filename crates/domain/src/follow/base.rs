@@ -52,7 +52,7 @@ impl std::fmt::Display for RegistryId {
 pub struct SyncBaseEntry {
     /// The config, instance or namespace.
     pub about: SyncKey,
-    /// The MD5s of both sides.
+    /// The local and remote MD5s at the last sync.
     pub agreed: BaseMd5s,
     /// The remote registry.
     pub registry: RegistryId,
@@ -71,8 +71,8 @@ impl BaseMd5s {
     }
 }
 
-/// Selects the IDs in a sync base that refer to the registry at `addresses`. `md5_there` returns the MD5s of that
-/// registry's configs.
+/// Selects the stored registry IDs that refer to the registry at `addresses`. `md5_there` returns the MD5s of
+/// that registry's configs.
 ///
 /// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So
 /// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry

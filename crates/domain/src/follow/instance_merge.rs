@@ -13,11 +13,12 @@ use std::sync::Arc;
 
 use crate::naming::{Instance, Metadata, MetadataPatch, OverridePatch};
 
-/// Time after which a registration that is still not listed is assumed to be overridden by an edit, in milliseconds.
+/// If the remote registry does not list a registration within this many milliseconds, an operator edit is
+/// assumed to override it.
 const FIRST_RETRY_MS: u64 = 2_000;
 /// Interval between subsequent retries of a write, in milliseconds.
 const WRITE_RETRY_MS: u64 = 10_000;
-/// How long after a write a list may still show earlier writes, in milliseconds.
+/// How long after a write the remote instance list may still show earlier writes, in milliseconds.
 const STALE_WRITE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of tracked writes.
 const TRACKED_WRITES_MAX: usize = 16;
@@ -66,7 +67,7 @@ fn merge_selected_fields(
 pub(super) enum WriteAttempt {
     /// The value has not been written before.
     First,
-    /// An earlier write has not appeared in the list.
+    /// A retry, because the earlier write has not appeared in the remote instance list.
     Again,
 }
 
@@ -75,7 +76,7 @@ pub(super) enum WriteAttempt {
 pub(super) struct InstanceMerge {
     /// The merge base: the last value of each field that was equal on both sides. `None` until the first comparison.
     pub(super) base: Option<Arc<Instance>>,
-    /// Remote writes that may still appear in lists, oldest first.
+    /// Remote writes that may still appear in the remote instance list, oldest first.
     sent: Vec<Arc<Instance>>,
     /// Values that this cluster previously wrote for the address. The remote registry may list them until both sides
     /// are in sync.
@@ -89,9 +90,9 @@ pub(super) struct InstanceMerge {
 }
 
 impl InstanceMerge {
-    /// Creates the state for an instance that is new in the remote registry. Any listed value that differs from the
-    /// registration counts as a remote edit. `earlier` contains the values that this cluster previously left at the
-    /// address.
+    /// Creates the state for an instance that is new in the remote registry. Any listed value that differs
+    /// from the registration counts as a remote edit. `earlier` contains the values that this cluster
+    /// previously wrote for the address.
     pub(super) fn new(
         registered: &Arc<Instance>,
         earlier: Vec<Arc<Instance>>,
@@ -128,8 +129,9 @@ impl InstanceMerge {
                 .chain(&self.earlier)
                 .any(|sent| field.has_equal_value(sent, there))
         };
-        // A third value that appears after the local value was written is assumed to be newer. If the assumption is
-        // wrong, the next list contains the local value, which then counts as a remote change.
+        // If an unknown remote value appears after the local value was written, it is assumed to be newer. If
+        // the assumption is wrong, the next list contains the local value, which then counts as a remote
+        // change.
         let is_written = |field: Field<'_>| {
             self.sent
                 .last()
@@ -197,7 +199,7 @@ impl InstanceMerge {
         Some(attempt)
     }
 
-    /// Restarts the wait for confirmation, because the planned write was only sent now.
+    /// Restarts the confirmation timeout when a planned write is actually sent.
     pub(super) fn record_write_sent(&mut self, now_ms: u64) {
         self.sent_ms = now_ms;
     }
@@ -207,7 +209,7 @@ impl InstanceMerge {
         &self.sent
     }
 
-    /// Whether the next list will probably confirm a write.
+    /// Whether a recent write is expected to appear in the next remote instance list.
     pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
         !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_RETRY_MS
     }

@@ -20,9 +20,9 @@ const DISABLED_RETENTION_MS: u64 = 60_000;
 pub(super) struct LocalCopies {
     /// Instances with a local change that is in flight to the remote registry.
     edited: BTreeMap<Endpoint, InstanceMerge>,
-    /// Copies of disabled instances that disappeared remotely, with the time of disappearance in milliseconds. If the
-    /// application starts locally, such a copy keeps it disabled (`naming::service`) until the remote registry shows
-    /// whether an operator intended that.
+    /// Copies of disabled instances that disappeared remotely, with the time of disappearance in
+    /// milliseconds. If the application starts locally, the copy keeps its instance disabled
+    /// (`naming::service`) until the remote registry shows whether an operator intended that.
     held: BTreeMap<Endpoint, u64>,
 }
 

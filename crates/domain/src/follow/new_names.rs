@@ -29,7 +29,7 @@ struct RowRange {
     to: usize,
     /// Number of new names before the first row.
     new_before: usize,
-    /// Number of new names before `to`.
+    /// Number of new names before the end of the range.
     new_until: usize,
 }
 

@@ -216,7 +216,7 @@ impl PersistentInstanceSync {
             false => here.healthy,
         };
         if healthy != here.healthy {
-            // If storing fails, the health status is treated as changed again.
+            // Reset the cached health status, so that the update is retried if storing fails.
             self.healthy = None;
         }
         if instance != shown || healthy != here.healthy {

@@ -13,8 +13,8 @@ use crate::naming::{Instance, LocalInstances, OverridePatch};
 pub enum InstanceOrigin {
     /// An application registered the instance: its metadata has no sync marker.
     ByApplication,
-    /// The instance has the sync marker (a metadata entry) of this cluster. An edit in the Nacos console also passes
-    /// the marker on to the next instance at that address.
+    /// The instance has the sync marker (a metadata entry) of this cluster. After an edit in the Nacos
+    /// console, the next instance at that address inherits the marker.
     ByUs,
     /// The sync worker of another cluster registered the instance.
     ByAnother,
@@ -56,7 +56,7 @@ impl RemoteService {
 pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
-    /// The side that wins if a persistent instance initially exists on both.
+    /// The side that wins if a persistent instance initially exists in both registries.
     pub decides: Side,
     /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
@@ -64,7 +64,7 @@ pub struct SyncRules {
     pub copies_health: bool,
 }
 
-/// A snapshot of both sides of a service.
+/// A snapshot of a service in the local cluster and in the remote registry.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceSyncSnapshot<'a> {
     /// Monotonic time, in milliseconds.
@@ -104,7 +104,7 @@ pub enum WriteOperation {
 /// A write request to the remote registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RemoteWrite {
-    /// The operation.
+    /// The operation to perform on the remote instance.
     pub verb: WriteOperation,
     /// The kind of instance to write.
     pub target: WriteTarget,

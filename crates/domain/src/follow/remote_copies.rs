@@ -54,7 +54,7 @@ struct RemoteCopy {
     listed: Option<Arc<Instance>>,
     /// Time of deregistration, in milliseconds.
     ended_ms: Option<u64>,
-    /// Whether the application was also registered remotely at that time.
+    /// Whether the application was also registered remotely when the copy was deregistered.
     was_doubled: bool,
 }
 
@@ -162,8 +162,8 @@ impl RemoteCopies {
         copy.is_some_and(|copy| copy.is_active() && copy.listed.is_some())
     }
 
-    /// Whether the remote edit of an application may expire now, because a synced instance at the same address was
-    /// deregistered.
+    /// Whether the operator edit of an application's remote instance may expire now, because a synced
+    /// instance at the same address was deregistered.
     pub(super) fn edit_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
         let ended_ms = self
             .0
@@ -258,7 +258,8 @@ impl RemoteCopy {
             plan.notes
                 .push((WriteTarget::Copy, endpoint.clone(), Some(in_sync_record(&here))));
         }
-        // An edit preserved the application's heartbeat settings, or version 0.3 registered them.
+        // The copy can have heartbeat settings if an operator edit preserved them, or if rnacos 0.3
+        // registered it.
         let has_beat_times = self.listed.is_none()
             && listed.map(|listed| &listed.instance) != there.as_ref()
             && there.is_some();
@@ -296,8 +297,8 @@ impl RemoteCopy {
         attempt: Option<WriteAttempt>,
     ) -> bool {
         let is_overridden = sides.here.overrides.contains_key(endpoint);
-        // An edit replaces the previous edit, which is known only from a list. So a newly synced instance is edited
-        // only if it might receive traffic.
+        // An edit replaces the previous edit, which is unknown until the instance is listed. So a newly
+        // synced instance is edited only if it might receive traffic.
         let is_held = sides
             .here
             .copies

@@ -21,7 +21,8 @@ use std::collections::{BTreeMap, VecDeque};
 const REMOVAL_DELAY_MS: u64 = 30_000;
 /// Window in which removals are counted together, in milliseconds.
 const REMOVAL_WINDOW_MS: u64 = 60_000;
-/// Maximum number of observed removals per comparison that never require confirmation by an operator.
+/// Up to this many removals per comparison need no operator confirmation, if the remote registry made them
+/// while it was running.
 const OBSERVED_REMOVALS_MAX: usize = 10;
 
 /// The effect of a removal on clients.
@@ -31,8 +32,8 @@ pub enum RemovalEffect {
     LeavesOthers,
     /// A service is left without instances.
     EmptiesService,
-    /// The number of new local instances is at least the number of the service's instances that are missing remotely.
-    /// The applications have probably migrated and have different addresses now.
+    /// The service has at least as many local instances as have disappeared remotely. The applications have
+    /// probably migrated and have different addresses now.
     Replaced,
     /// The remote registry dropped the instance while running, so its clients do not get the instance either.
     Witnessed,
@@ -47,7 +48,7 @@ pub struct RemovalGuard<K> {
     recent: VecDeque<RemovalBatch>,
 }
 
-/// Removals of one comparison.
+/// The removals that resulted from one comparison of the two registries.
 #[derive(Clone, Copy, Debug)]
 struct RemovalBatch {
     at_ms: u64,
@@ -61,7 +62,7 @@ struct RemovalBatch {
 pub struct RemovalDecision<K> {
     /// Entries to remove now.
     pub remove: Vec<K>,
-    /// Number of removals that wait for another list.
+    /// Number of removals that are deferred until a later listing confirms them.
     pub waiting: usize,
     /// Number of removals that require confirmation by an operator.
     pub asked: usize,
@@ -77,7 +78,7 @@ impl<K> Default for RemovalGuard<K> {
 }
 
 impl<K: Ord + Clone> RemovalGuard<K> {
-    /// Returns the entries whose removal waits for another list or for confirmation.
+    /// Returns the entries whose removal is deferred or requires operator confirmation.
     pub fn pending_removals(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
     }
@@ -340,7 +341,7 @@ mod tests {
                 (0, 0, 51)
             );
         }
-        // The additional missing entry was not confirmed.
+        // The operator's confirmation does not cover the additional missing entry.
         let judged = removals.decide_removals(3_600_001, missing_entries(0..52, LeavesOthers), 48, Some(51));
         assert_eq!(decision_counts(&judged), (0, 0, 52));
         let judged = removals.decide_removals(3_600_002, missing_entries(0..51, LeavesOthers), 49, Some(51));

@@ -19,9 +19,10 @@ pub struct ServiceSyncState {
     there: RemoteCopies,
     here: LocalCopies,
     persistent: PersistentSyncStates,
-    /// The session in which the service was last read.
+    /// ID of the remote registry session in which the service was last read.
     contact: Option<u64>,
-    /// Instances that were missing remotely when that session began. They may have been lost in a restart.
+    /// Instances that were missing remotely when the current remote session began. They may have been lost in
+    /// a restart.
     doubted: BTreeSet<Endpoint>,
     /// Whether a removal is pending.
     is_removing: bool,

@@ -30,8 +30,8 @@ pub struct SyncTask {
     pub phase: SyncPhase,
     /// Number of times an operator has confirmed pending removals.
     pub confirmed: u64,
-    /// The IDs under which earlier imports, exports and tasks stored a sync base for this registry. Requires feature
-    /// level 5.
+    /// The registry IDs under which earlier imports, exports and tasks stored a sync base for this registry.
+    /// Requires feature level 5.
     pub bases: Vec<RegistryId>,
 }
 
@@ -41,8 +41,8 @@ impl SyncTask {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
-    /// Whether the task uses this sync record as its base. Other records belong to another registry or to other
-    /// namespaces.
+    /// Whether the task uses this sync record as its merge base. Other records belong to another registry or
+    /// to other namespaces.
     pub fn uses_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
         let registry = note.registry();
         registry == RegistryId::CURRENT_SYNC_TASK
@@ -179,7 +179,7 @@ impl SyncKey {
 pub enum SyncRecord {
     /// The state when both sides were last in sync.
     Agreed {
-        /// The MD5s of both sides.
+        /// The local and remote MD5s at the last sync.
         agreed: BaseMd5s,
         /// MD5 of the content that lost a conflict, kept until an operator has reviewed it.
         lost: Option<Md5>,
@@ -210,7 +210,8 @@ impl SyncRecord {
         }
     }
 
-    /// The MD5s of both sides; `None` for the record of an instance that was copied to the remote registry.
+    /// The local and remote MD5s; `None` for the record of an instance that was copied to the remote
+    /// registry.
     pub fn base_md5s(self) -> Option<BaseMd5s> {
         match self {
             SyncRecord::Agreed { agreed, .. } => Some(agreed),
@@ -251,13 +252,15 @@ pub enum SyncEdit {
     Turn(SyncPhase),
     /// Confirms the pending removals on behalf of an operator.
     Confirm,
-    /// Stores or deletes sync records. The size limit is that of a naming command.
+    /// Stores or deletes sync records. The batch size limit of naming commands applies.
     Note(Vec<(SyncKey, Option<SyncRecord>)>),
-    /// Registers, updates or removes local copies of remote instances. The size limit is that of a naming command.
+    /// Registers, updates or removes local copies of remote instances. The batch size limit of naming
+    /// commands applies.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
     /// Reports the sync progress.
     Report(SyncProgressJson),
-    /// Deletes the task. No synced instances may remain, and below feature level 5 no sync records either.
+    /// Deletes the task. All synced instances must have been removed and, below feature level 5, all sync
+    /// records.
     End,
 }
 

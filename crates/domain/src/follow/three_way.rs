@@ -63,7 +63,8 @@ pub fn compare(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>,
             (true, false) => SyncStep::CopyTo(Side::Ours),
             _ => SyncStep::CopyTo(Side::Theirs),
         },
-        // If one side changed an entry that the other removed, the change wins, because a removal can be repeated.
+        // If one side changed an entry that the other removed, the change wins, because the entry can easily
+        // be removed again.
         (Some(_), None) if has_changed_there => SyncStep::CopyTo(Side::Ours),
         (Some(_), None) => SyncStep::RemoveFrom(Side::Theirs),
         (None, Some(_)) if has_changed_here => SyncStep::CopyTo(Side::Theirs),

@@ -9,15 +9,15 @@ use super::StoredKind::{
 /// An operation that copies the contents of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyOperation {
-    /// `rnacos import`, and the import of the console: from another registry.
+    /// Import from another registry, with `rnacos import` or the console.
     Import,
-    /// `rnacos export`: to another registry.
+    /// Export to another registry, with `rnacos export`.
     Export,
-    /// `rnacos config promote`: to another namespace.
+    /// Promotion to another namespace, with `rnacos config promote`.
     Promote,
-    /// Cloning of selected configs: to another namespace.
+    /// Cloning of selected configs to another namespace.
     Clone,
-    /// `rnacos follow`: from and to a running registry.
+    /// Live sync with a running registry, with `rnacos follow`.
     Follow,
 }
 
@@ -80,8 +80,8 @@ pub enum ObjectReferences {
     /// References by name to objects of this kind in the same namespace. In a copy, they resolve to the new namespace
     /// without being rewritten.
     Beside(StoredKind),
-    /// A reference to a service, including its namespace ID. A copier must replace the ID if it is that of the source
-    /// namespace.
+    /// A reference to a service, including its namespace ID. A copy operation must rewrite the ID if it
+    /// refers to the source namespace.
     ServiceWithNamespace,
     /// References to namespaces, by ID or pattern. The object is never copied to another namespace, so they stay
     /// unchanged.
@@ -99,7 +99,7 @@ impl StoredKind {
             (Namespace, Promote | Clone) => Named("the target keeps its own name and description"),
             (Variant, Import | Export) => Copied,
             (Variant, Promote | Clone | CopyOperation::Follow) => {
-                Named("their rules match clients of the source")
+                Named("gray rules select clients of the source, not of the target")
             }
             (History, Import | Export) => Copied,
             (History, Promote | Clone | CopyOperation::Follow) => Named("the target keeps its own history"),
@@ -108,14 +108,14 @@ impl StoredKind {
                 "clone copies only the selected configs; use `rnacos config promote` to copy prompts and skills",
             ),
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
-            (Service, CopyOperation::Follow) => Named("each registry keeps its own"),
+            (Service, CopyOperation::Follow) => Named("each registry keeps its own service settings"),
             (Service | Instance, Promote | Clone) => Named("each namespace has its own services"),
-            (Override, _) => Named("they apply to the instances of the source; set them again"),
+            (Override, _) => Named("instance settings apply only to the source's instances; set them again in the target"),
             (Proposal, _) => Named("approvals are valid only in the source; create the proposals again"),
-            (ApprovalRule, _) => Named("set them with `rnacos namespace approvals`"),
-            (SyntaxRule, _) => Named("set them with `rnacos namespace syntax`"),
-            (NamespaceSetting, _) => Named("set them on the namespace page of the console"),
-            (Quota, _) => Named("they are not enforced; set them again if tools read them"),
+            (ApprovalRule, _) => Named("set approval rules with `rnacos namespace approvals`"),
+            (SyntaxRule, _) => Named("set syntax rules with `rnacos namespace syntax`"),
+            (NamespaceSetting, _) => Named("edit namespace settings on the namespace page of the console"),
+            (Quota, _) => Named("quotas are not enforced; set them again in the target if your tools read them"),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | CopyOperation::Follow)
             | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => OfCluster,

@@ -42,7 +42,7 @@ pub fn limits_markdown() -> String {
     for &kind in StoredKind::ALL {
         let covered = match kind.approval_scope() {
             ApprovalScope::Yes => "yes",
-            ApprovalScope::IfNamed => "if a rule names it",
+            ApprovalScope::IfNamed => "if a rule names the group",
             ApprovalScope::No => "no",
         };
         let removable = if kind.is_removable_on_full_disk() {

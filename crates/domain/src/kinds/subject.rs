@@ -40,7 +40,7 @@ impl<'a> AuditSubject<'a> {
             | K::Override
             | K::Prompt
             | K::Skill => resource(kind).unwrap_or(within(None)),
-            // A proposal that changes rules has their namespace as its target instead of a config.
+            // The target of a proposal that changes approval rules is a namespace instead of a config.
             K::Proposal => {
                 let namespace = target.rsplit_once(" proposal ").map(|(namespace, _)| namespace);
                 resource(kind).unwrap_or(within(namespace))

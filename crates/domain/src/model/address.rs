@@ -13,7 +13,7 @@ pub fn parse_ip(host: &str) -> Option<IpAddr> {
     ip.parse().ok().map(|ip: IpAddr| ip.to_canonical())
 }
 
-/// Address and zone, without brackets.
+/// Splits an IP address from its IPv6 zone, and strips the brackets.
 fn split_zone(host: &str) -> (&str, Option<&str>) {
     let bare = strip_brackets(host);
     bare.split_once('%')

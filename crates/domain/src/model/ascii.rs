@@ -34,12 +34,12 @@ impl Md5Hex {
         Md5Hex(InlineAscii(text))
     }
 
-    /// The digits.
+    /// Returns the 32 hexadecimal digits as a string.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }
 
-    /// The digits as bytes for a header.
+    /// Returns the hexadecimal digits as bytes, for an HTTP header.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0.0
     }
@@ -69,7 +69,7 @@ impl HttpDate {
         let since_epoch = Duration::from_secs((ms / 1_000).clamp(0, UNIX_SECONDS_MAX).unsigned_abs());
         let date = httpdate::HttpDate::from(SystemTime::UNIX_EPOCH + since_epoch);
         let written = write!(&mut text[..], "{date}");
-        debug_assert!(written.is_ok(), "each part has a fixed length");
+        debug_assert!(written.is_ok(), "an HTTP date has a fixed length");
         HttpDate(InlineAscii(text))
     }
 

@@ -20,10 +20,11 @@ pub struct ConfigKey {
 }
 
 impl ConfigKey {
-    /// Separates the parts.
+    /// Separates the namespace, group and Data ID in a key.
     pub const SEPARATOR: char = '\0';
 
-    /// Joins the parts. They are not validated here; the state machine rejects invalid names.
+    /// Creates a key from a namespace, group and Data ID. They are not validated here; the state machine
+    /// rejects invalid names.
     pub fn new(namespace: &NamespaceId, group: &str, data_id: &str) -> ConfigKey {
         let namespace = namespace.as_str();
         let mut text = String::with_capacity(namespace.len() + group.len() + data_id.len() + 2);
@@ -63,7 +64,7 @@ impl ConfigKey {
         &self.text[..self.group_at as usize - 1]
     }
 
-    /// The namespace.
+    /// Returns the namespace as a typed ID.
     pub fn namespace_id(&self) -> NamespaceId {
         NamespaceId::new(self.namespace())
     }
@@ -76,17 +77,17 @@ impl ConfigKey {
         }
     }
 
-    /// The group.
+    /// Returns the group name of the config.
     pub fn group(&self) -> &str {
         &self.text[self.group_at as usize..self.data_id_at as usize - 1]
     }
 
-    /// The Data ID.
+    /// Returns the Data ID of the config.
     pub fn data_id(&self) -> &str {
         &self.text[self.data_id_at as usize..]
     }
 
-    /// All three parts with a zero byte between them.
+    /// Returns the namespace, group and Data ID, separated by zero bytes.
     pub fn as_bytes(&self) -> &[u8] {
         self.text.as_bytes()
     }

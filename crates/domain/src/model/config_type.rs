@@ -6,19 +6,19 @@ pub enum ConfigType {
     /// `text`, also used for all unknown formats.
     #[default]
     Text,
-    /// `json`
+    /// JSON content (`json`).
     Json,
-    /// `xml`
+    /// XML content (`xml`).
     Xml,
-    /// `yaml`
+    /// YAML content (`yaml`).
     Yaml,
-    /// `html`
+    /// HTML content (`html`).
     Html,
-    /// `properties`
+    /// Java properties (`properties`).
     Properties,
-    /// `toml`
+    /// TOML content (`toml`).
     Toml,
-    /// `unset`
+    /// The Nacos type `unset`, which declares no format.
     Unset,
 }
 

@@ -6,14 +6,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::NamespaceId;
 
-/// Maximum length of a name with its dots, without the final one (RFC 1035, 2.3.4).
+/// Maximum length of a DNS name, excluding the trailing dot (RFC 1035, 2.3.4).
 pub const NAME_MAX: usize = 253;
 /// Maximum length of a label, the text between two dots.
 const LABEL_MAX: usize = 63;
 /// The parent label of address names, as in `10-0-0-7.addr`.
 pub const ADDRESS_PARENT_LABEL: &str = "addr";
 
-/// Whether a byte is allowed in a label. DNS itself allows any byte, but client resolvers reject the others.
+/// Whether a byte is allowed in a label. DNS itself allows any byte, but client resolvers reject special
+/// characters.
 pub fn is_label_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
 }

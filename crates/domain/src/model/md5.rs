@@ -36,12 +36,12 @@ impl Md5 {
         bytes.try_into().ok().map(Md5)
     }
 
-    /// The 16 bytes.
+    /// Returns the raw 16-byte digest.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// The hexadecimal digits.
+    /// Returns the digest in hexadecimal.
     pub fn hex(&self) -> Md5Hex {
         Md5Hex::new(&self.0)
     }

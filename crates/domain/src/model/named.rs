@@ -5,18 +5,18 @@ use std::hash::Hash;
 
 use super::{ConfigKey, NamespaceId, ServiceKey};
 
-/// A three-part name. Clones share the string.
+/// A key that consists of a namespace, a group and a name. Clones share one allocation.
 pub trait GroupedKey: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static {
-    /// The namespace.
+    /// Returns the namespace as a typed ID.
     fn namespace_id(&self) -> NamespaceId;
 
     /// Namespace ID; empty for the default namespace.
     fn namespace(&self) -> &str;
 
-    /// The group.
+    /// Returns the group name.
     fn group(&self) -> &str;
 
-    /// The name within its group.
+    /// Returns the Data ID or the service name.
     fn name_within_group(&self) -> &str;
 
     /// Length of the name in bytes.
@@ -50,7 +50,7 @@ impl GroupedKey for ConfigKey {
         self.as_bytes().len()
     }
 
-    /// `dataId+group+namespace`, where `+` and `%` within a part are escaped.
+    /// Formats the key as `dataId+group+namespace`, where `+` and `%` within a part are escaped.
     fn group_key(&self) -> String {
         let namespace = self.namespace_id();
         let mut text = String::new();
@@ -101,7 +101,7 @@ impl GroupedKey for ServiceKey {
         self.as_bytes().len()
     }
 
-    /// `namespace@@group@@service`.
+    /// Formats the key as `namespace@@group@@service`.
     fn group_key(&self) -> String {
         format!("{}@@{}", self.namespace_id().as_public_str(), self.grouped_name())
     }

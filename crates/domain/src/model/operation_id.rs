@@ -7,11 +7,11 @@ use raft::{Boot, Incarnation, NodeId};
 /// start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct OperationId {
-    /// The proposer.
+    /// ID of the node that proposed the operation.
     pub node: NodeId,
-    /// Incarnation of that node.
+    /// Incarnation of the proposing node.
     pub incarnation: Incarnation,
-    /// Number of the node's start within the incarnation. The storage layer persists this counter.
+    /// Boot counter of the node within the incarnation. The storage layer persists this counter.
     pub boot: Boot,
     /// Sequence number of the command within the session, starting at 1; 0 identifies the session itself.
     pub counter: u64,

@@ -23,7 +23,8 @@ impl ServiceKey {
     /// The group used when a client specifies none.
     pub const DEFAULT_GROUP: &'static str = "DEFAULT_GROUP";
 
-    /// Joins the parts. They are not validated here, but where the request enters the server.
+    /// Creates a key from a namespace, group and service name. They are not validated here, but where the
+    /// request enters the server.
     pub fn new(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
         let namespace = namespace.as_str();
         let grouped_at = namespace.len() + 1;
@@ -58,7 +59,7 @@ impl ServiceKey {
         &self.text[..self.grouped_at as usize - 1]
     }
 
-    /// The namespace.
+    /// Returns the namespace as a typed ID.
     pub fn namespace_id(&self) -> NamespaceId {
         NamespaceId::new(self.namespace())
     }
@@ -68,7 +69,7 @@ impl ServiceKey {
         &self.text[self.grouped_at as usize..]
     }
 
-    /// The group.
+    /// Returns the group name of the service.
     pub fn group(&self) -> &str {
         &self.text[self.grouped_at as usize..self.name_at as usize - ServiceKey::GROUP_SEPARATOR.len()]
     }

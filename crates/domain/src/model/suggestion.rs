@@ -16,18 +16,19 @@ pub fn nearest_name<'a>(
         .map(|(_, it)| it)
 }
 
-/// An ID that no namespace has.
+/// The error for a namespace ID that does not exist, with a suggested correction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownNamespace {
     given: String,
     /// The ID of the namespace that was probably meant.
     suggestion: Option<String>,
-    /// Whether the given text is the display name of that namespace.
+    /// Whether the input is the display name of the suggested namespace.
     pub is_display_name: bool,
 }
 
 impl UnknownNamespace {
-    /// Looks an ID up among namespaces, each with its ID and its display name; `None` if it exists.
+    /// Returns an error with a suggestion if `given` is not an ID in `namespaces`, a list of IDs and display
+    /// names.
     pub fn find(given: &str, namespaces: &[(&str, &str)]) -> Option<UnknownNamespace> {
         let given = given.trim();
         if matches!(given, "" | "public") || namespaces.iter().any(|(id, _)| *id == given) {

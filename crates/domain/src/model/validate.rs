@@ -84,13 +84,14 @@ pub fn allow_any_characters() {
     CHARACTERS_ARE_CHECKED.store(false, Relaxed);
 }
 
-/// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name used there.
+/// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name that
+/// Nacos uses.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ValidationError {
     /// A name exceeds the maximum length.
     #[error("Param '{name}' is illegal, the param length should not exceed {max}.")]
     NameTooLong {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
         /// The limit in characters.
         max: usize,
@@ -98,21 +99,21 @@ pub enum ValidationError {
     /// A name contains a character that is not allowed.
     #[error("Param '{name}' is illegal, illegal characters should not appear in the param.")]
     IllegalCharacters {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
     },
     /// A name is blank or contains characters that are not allowed for this parameter.
     #[error("invalid {name} : {value}")]
     InvalidName {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
-        /// The given value.
+        /// The rejected value.
         value: String,
     },
     /// The content is empty or contains only whitespace.
     #[error("content is blank : {content}")]
     BlankContent {
-        /// The given value.
+        /// The rejected content.
         content: String,
     },
     /// The content exceeds the maximum length.
@@ -124,7 +125,7 @@ pub enum ValidationError {
     /// A value exceeds the maximum length.
     #[error("too long {name}, over {max}")]
     TextTooLong {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
         /// The limit in characters.
         max: usize,
@@ -132,7 +133,7 @@ pub enum ValidationError {
     /// A config has too many tags.
     #[error("too much config_tags, over {max}")]
     TooManyTags {
-        /// The limit.
+        /// Maximum number of tags.
         max: usize,
     },
 }

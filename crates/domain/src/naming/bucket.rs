@@ -100,8 +100,9 @@ impl Registry {
             }
             self.write_replica(now_ms, origin, delta, |known, change| match known {
                 Some(known) => known <= change,
-                // A record that is missing locally has since been removed, unless its change is newer than the latest
-                // known revision of the origin, or the page is at least that recent.
+                // Assume that a record that is missing locally was removed after the page was read, unless
+                // its change is newer than the latest known revision of the origin, or the page is at least
+                // that recent.
                 None => bucket.through >= floor || change > floor,
             });
         }

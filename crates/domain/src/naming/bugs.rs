@@ -34,7 +34,7 @@ pub(crate) enum Bug {
     RemovalsAreNotSent,
     /// This node does not send the stamps of its service views to peers.
     StampsAreKept,
-    /// A node that starts while its peers wait for their clients to reconnect does not join the wait.
+    /// A node that starts while its peers wait for their clients to reconnect does not wait with them.
     NoCommonWait,
     /// Records of a lost node are dropped after the grace period even if their clients are reconnecting.
     NothingTakenOver,

@@ -34,7 +34,7 @@ pub(super) struct RecordChangelog {
 pub(super) enum RecordChange {
     /// The record was written; the registry has its content.
     Written(RecordId),
-    /// The record was removed. Boxed because nearly all changes are of the other kind.
+    /// The record was removed. Boxed because nearly all changes are writes.
     Gone(Box<RecordKey>),
 }
 
@@ -115,8 +115,8 @@ impl RecordChangelog {
     }
 }
 
-/// Checksums of the records of an origin, one for each bucket of services. They are XOR sums: the order of records does
-/// not matter, and adding a record a second time removes it.
+/// Checksums of the records of an origin, one for each bucket of services. They are combined with XOR: the
+/// order of records does not matter, and adding a record a second time removes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Digest(Box<[u64; BUCKET_COUNT]>);
 
@@ -134,12 +134,12 @@ impl Digest {
         }
     }
 
-    /// One sum for each bucket.
+    /// Returns the checksum of each bucket.
     pub fn sums(&self) -> &[u64; BUCKET_COUNT] {
         &self.0
     }
 
-    /// Buckets whose sums differ from those of another digest.
+    /// Returns the buckets whose checksums differ from those of another digest.
     pub fn mismatched_buckets(&self, sums: &[u64; BUCKET_COUNT]) -> Vec<usize> {
         let pairs = self.0.iter().zip(sums).enumerate();
         pairs

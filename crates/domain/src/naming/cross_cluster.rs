@@ -80,9 +80,9 @@ impl Registry {
     }
 
     /// Deregisters an instance for an HTTP client, even if this node does not know it. Registrations by gRPC
-    /// connections are kept (nacos-protocol.md, "Failure handling"). If a tombstone must be written, it hides those
-    /// too; each affected connection, on any node, is then probed to confirm that its client is alive
-    /// ([`RegistryEvent::Covered`]).
+    /// connections are kept (nacos-protocol.md, "Failure handling"). If a tombstone must be written, it also
+    /// hides the gRPC registrations; each affected connection, on any node, is then probed to confirm that
+    /// its client is alive ([`RegistryEvent::Covered`]).
     pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
         let me = self.me;
         let records = self.entry(service, endpoint).map(|entry| entry.records.iter());

@@ -34,10 +34,10 @@ const DEFAULT_GROUP_ALIAS: &str = "default-group";
 pub enum DnsEntry {
     /// The name of a service. It has addresses and SRV records.
     Service(Arc<DnsService>),
-    /// `_http._tcp.` and the name of a service. It has only SRV records.
+    /// An SRV name: `_http._tcp.` followed by the service name. It has only SRV records.
     Ports(Arc<DnsService>),
-    /// An empty non-terminal: a name that has no records but has names below it. If it were reported as missing, a
-    /// resolver that queries label by label would skip all of those (RFC 8020).
+    /// An empty non-terminal: a name that has no records but has names below it. If it were reported as
+    /// missing, a resolver that queries label by label would skip all its subdomains (RFC 8020).
     Above,
     /// No such name.
     Missing,
@@ -52,7 +52,7 @@ pub enum DnsNameError {
     Characters,
     /// The full name is too long.
     Length,
-    /// The group, or the last label of all its names, is the reserved word `addr`.
+    /// The group, or the last label of all DNS names of the service, is the reserved word `addr`.
     Reserved,
     /// Other service names differ from this one only in case, and the lower-case name takes precedence over this one.
     Case,
@@ -184,7 +184,8 @@ impl Registry {
         Some(aliased.filter(is_free).unwrap_or(full))
     }
 
-    /// Returns the service that shadows the shortest name of this one, if it differs in more than case.
+    /// Returns the service that shadows the shortest DNS name of this service, unless the two differ only in
+    /// case.
     pub fn dns_shadowing_service(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
             .listed
@@ -200,7 +201,7 @@ impl Registry {
             .filter(|owner| !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }
 
-    /// The other services whose names differ from that of this one only in case.
+    /// Returns the other services whose names equal this service's name, ignoring case.
     pub fn dns_case_conflicts<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
         let same = self
             .listed
@@ -215,7 +216,7 @@ fn expand_group_alias(name: &str) -> Option<String> {
     replace_group_label(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
 }
 
-/// Replaces the label in the group position: the second to last, or else the last.
+/// Replaces the group label of a DNS name, which is the second-to-last or the last label.
 fn replace_group_label(name: &str, group: &str, replacement: &str) -> Option<String> {
     if !name.contains(group) {
         return None;

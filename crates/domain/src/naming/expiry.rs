@@ -18,7 +18,8 @@ const DEADLINES_PER_TICK: usize = 1_000;
 pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
 
 impl Record {
-    /// How long after its last activity a heartbeat-based record or a tombstone needs no check, in milliseconds.
+    /// Returns the delay between the last activity of a heartbeat-based record or tombstone and its next
+    /// expiry check, in milliseconds.
     pub(super) fn check_delay_ms(&self) -> u64 {
         match &self.body {
             Body::Live {
@@ -68,7 +69,7 @@ impl Registry {
         self.shrink();
     }
 
-    /// Releases memory left over from a burst, if there is any.
+    /// Releases unused capacity after a burst of registrations.
     pub fn shrink(&mut self) {
         if self.connections.len() < self.connections.capacity() / 4 {
             self.connections.shrink_to(self.connections.len() * 2);

@@ -26,8 +26,8 @@ impl Registry {
         self.bytes_max = bytes_max;
     }
 
-    /// Returns how many more records without metadata this node may write: as many as fit within the memory limit, or
-    /// as many as it needs to own `own_min` records, whichever is greater.
+    /// Returns how many more records without metadata this node may write: the memory limit applies, but the
+    /// node may always own at least `own_min` records.
     pub fn remaining_capacity(&self, own_min: usize) -> usize {
         let by_memory = self.bytes_max.saturating_sub(self.bytes()) / RECORD_BYTES;
         by_memory.max(own_min.saturating_sub(self.own_record_count()))

@@ -13,8 +13,8 @@ use super::instance::{Instance, Metadata};
 pub struct ServiceMetadata {
     /// Whether the instances of the service are ephemeral.
     pub ephemeral: bool,
-    /// Protection threshold: if the share of healthy instances (0 to 1) is at or below this, all are shown as healthy.
-    /// 0 disables it.
+    /// Protection threshold: if the share of healthy instances (0 to 1) is at or below this value, all
+    /// instances are shown as healthy. 0 disables it.
     pub protect_threshold: f64,
     /// The selector as JSON. Only `none` has an effect, because the server does not know the labels of clients.
     pub selector: Box<str>,

@@ -31,7 +31,8 @@ impl RecordId {
 #[derive(Debug, Default)]
 pub(super) struct OwnRecordKeys {
     blocks: Vec<Block>,
-    /// Blocks that are not full. The first is filled first, so that the later ones become empty after a burst.
+    /// Blocks that are not full. The lowest block is filled first, so that higher blocks become empty after a
+    /// burst.
     with_room: BTreeSet<usize>,
     len: usize,
 }

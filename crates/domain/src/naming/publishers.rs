@@ -14,7 +14,7 @@ pub enum Publisher {
     Beats,
     /// A gRPC connection to any node, identified by its ID.
     Connection(Arc<str>),
-    /// The replicated state.
+    /// The instance is persistent, and is stored in the replicated state.
     Persistent,
 }
 

@@ -34,13 +34,14 @@ use super::stamp::Stamp;
 /// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
 /// to 30 s.
 const RECONNECT_WINDOW_MS: u64 = 45_000;
-/// Maximum gap between two services that a client restores one by one, in milliseconds.
+/// Maximum expected interval between two requests of a client that is restoring its subscriptions, in
+/// milliseconds.
 const RESTORE_GAP_MAX_MS: u64 = 15_000;
 /// Maximum time for which records are kept for reconnecting clients, in milliseconds. Together with the preceding grace
 /// period, this is three minutes, as in Nacos.
 const ADOPTION_MAX_MS: u64 = 150_000;
-/// How long before the last contact with its previous node a client may have connected to this node, in milliseconds. A
-/// node that shuts down disconnects its clients first.
+/// A client also counts as reconnecting if it connected up to this many milliseconds before its previous node
+/// was last seen. A node that shuts down disconnects its clients first.
 const EARLY_RECONNECT_MS: u64 = 10_000;
 /// How long an adopted record is kept after another node reports a newer one, in milliseconds. Otherwise peers could
 /// receive the removal before the newer record, and show no instance in between.
@@ -67,7 +68,7 @@ pub(super) struct ReconnectTracker {
     arrivals: u64,
     /// Connections of lost nodes whose records this node has adopted.
     kept: HashMap<Arc<str>, AdoptedConnection>,
-    /// Closed connections of this node whose records are being held.
+    /// Closed connections of this node whose records are retained.
     held: HashSet<Arc<str>>,
     /// Progress of the scan through the records of each lost node.
     scans: HashMap<Origin, AdoptionScan>,
@@ -77,7 +78,7 @@ pub(super) struct ReconnectTracker {
     swept_ms: u64,
 }
 
-/// The clients at one address.
+/// The period during which the clients at one IP address count as reconnecting.
 #[derive(Debug)]
 struct ReconnectWindow {
     /// Monotonic time of the latest connection, in milliseconds.
@@ -89,13 +90,13 @@ struct ReconnectWindow {
 /// The adopted records of one connection of a lost node.
 #[derive(Debug)]
 struct AdoptedConnection {
-    /// The lost node.
+    /// The unreachable node that owned the records.
     lost: Origin,
     /// Monotonic deadline for dropping the records, in milliseconds.
     until_ms: u64,
 }
 
-/// A scan through all buckets.
+/// Progress of a scan through the records of an unreachable node.
 #[derive(Debug)]
 struct AdoptionScan {
     bucket: usize,
@@ -139,8 +140,8 @@ impl Registry {
         self.returning.kept.len() + self.returning.held.len()
     }
 
-    /// Holds the instances of a closed connection until each is registered again or [`Registry::release_retained_batch`] is
-    /// called.
+    /// Retains the instances of a closed connection until each is registered again or
+    /// [`Registry::release_retained_batch`] is called.
     pub fn retain_connection_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
         let Some(records) = self.connections.get(connection) else {
             return;
@@ -157,7 +158,7 @@ impl Registry {
         }
     }
 
-    /// Removes some of the instances that are held for a connection. Returns true if more remain.
+    /// Removes one batch of the instances retained for a closed connection. Returns true if more remain.
     pub fn release_retained_batch(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
         let has_more = self.disconnect_incrementally(now_ms, connection, ADOPTION_BATCH_SIZE);
         if !has_more {
@@ -166,7 +167,7 @@ impl Registry {
         has_more
     }
 
-    /// True if an instance is only listed because this node holds it.
+    /// True if an instance is listed only because this node retains it for a closed connection.
     pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
         winner.is_some_and(
@@ -224,7 +225,7 @@ impl Registry {
         }
     }
 
-    /// Records that a node that was considered lost has recovered and will resend the records of its clients.
+    /// Records that an unreachable node has recovered and will resend the records of its clients.
     pub fn on_node_recovered(&mut self, now_ms: u64, origin: Origin) {
         let kept = self.returning.kept.values_mut();
         for kept in kept.filter(|kept| kept.lost == origin) {
@@ -290,7 +291,7 @@ impl Registry {
         record.origin == self.me && (self.returning.kept.contains_key(id) || self.returning.held.contains(id))
     }
 
-    /// Drops a kept record after any node has reported a newer record of the instance.
+    /// Drops a retained record after any node has reported a newer record of the instance.
     pub(super) fn supersede_retained_record(
         &mut self,
         now_ms: u64,
@@ -326,8 +327,8 @@ impl Registry {
         }
     }
 
-    /// Returns the owners of the kept records of an instance that are older than its newest record, and whether this
-    /// node owns the newest record.
+    /// Returns the owners of the retained records of an instance that are older than its newest record, and
+    /// whether this node owns the newest record.
     fn superseded_record_owners(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
         let Some(entry) = self.entry(service, endpoint) else {
             return (Vec::new(), false);

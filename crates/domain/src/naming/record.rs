@@ -35,7 +35,7 @@ pub enum Owner {
     Connection(Arc<str>),
 }
 
-/// Identifies a record among those of its origin.
+/// Identifies an instance record within the node run that wrote it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordKey {
     /// The service of the instance.
@@ -79,7 +79,7 @@ pub struct Record {
     pub stamp: Stamp,
     /// Revision of the last change to the record, regardless of its cause.
     pub revision: Revision,
-    /// The content.
+    /// The registration or tombstone.
     pub body: Body,
     /// Monotonic time at which this node saw the last client activity or received the tombstone, in milliseconds.
     pub heard_ms: u64,

@@ -29,8 +29,8 @@ const TOMBSTONE_EXTRA_MS: u64 = 60_000;
 /// Above this number of tombstones, deregistering an unknown instance writes no tombstone. Otherwise a client could
 /// exhaust memory by deregistering arbitrary names.
 const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
-/// How long after a deregistration a full heartbeat does not recreate the instance, in milliseconds. The heartbeat may
-/// have been sent before the deregistration.
+/// For this many milliseconds after a deregistration, a full heartbeat does not recreate the instance. The
+/// heartbeat may have been sent before the deregistration.
 pub(super) const HEARTBEAT_HOLDOFF_MS: u64 = 10_000;
 
 /// An event for other parts of the server; drained with [`Registry::take_events`].
@@ -38,16 +38,16 @@ pub(super) const HEARTBEAT_HOLDOFF_MS: u64 = 10_000;
 pub enum RegistryEvent {
     /// The visible state of a service has changed.
     Changed {
-        /// The service.
+        /// Key of the changed service.
         service: ServiceKey,
-        /// New stamp of the service.
+        /// New logical timestamp of the service (`lastRefTime` in Nacos).
         stamp: Stamp,
     },
     /// A service has gained its first instance.
     Appeared(ServiceKey),
     /// A service has lost its last instance.
     Vanished {
-        /// The service.
+        /// Key of the service that is now empty.
         service: ServiceKey,
         /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed.
         is_deregistered: bool,
@@ -81,11 +81,11 @@ impl Kind {
     }
 }
 
-/// Error returned when the service contains instances of the other kind.
+/// Error for an ephemeral registration in a persistent service, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("service {service} has {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
 pub struct InstanceKindMismatch {
-    /// The service.
+    /// Key of the service that rejected the registration.
     pub service: ServiceKey,
     /// The kind of instances that the service contains.
     pub holds: Kind,
@@ -278,7 +278,7 @@ impl Registry {
         self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Replaces all instances that a connection has registered in a service by this set.
+    /// Replaces all instances that a connection has registered in a service with the given instances.
     ///
     /// # Errors
     /// The service contains persistent instances; nothing is changed.

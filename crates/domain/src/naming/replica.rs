@@ -50,7 +50,7 @@ const DROP_BATCH_SIZE: usize = 1_000;
 /// One change of a record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delta {
-    /// The record.
+    /// Key of the changed record.
     pub key: RecordKey,
     /// Revision of the change.
     pub revision: Revision,
@@ -69,7 +69,7 @@ pub struct Batch {
     pub from: Revision,
     /// Inclusive upper bound of the revisions.
     pub through: Revision,
-    /// Sorted by revision.
+    /// The record changes, sorted by revision.
     pub deltas: Vec<Delta>,
 }
 
@@ -82,7 +82,7 @@ pub enum BatchRejected {
         /// All changes up to this revision are known.
         floor: Revision,
     },
-    /// The origin is this node itself. Others may only send records of its earlier runs.
+    /// The origin is this node itself. Peers may send records only from earlier runs of this node.
     #[error("rejected registry changes from a peer: they claim to originate from this node")]
     Own,
 }
@@ -432,8 +432,7 @@ impl Registry {
         });
     }
 
-    /// Emits [`RegistryEvent::Covered`] for each connection of this node that keeps alive an instance that a tombstone
-    /// hides.
+    /// Emits [`RegistryEvent::Covered`] for each local connection whose instance is hidden by a tombstone.
     fn emit_hidden_connection_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
         let Some(entry) = self.entry(service, endpoint) else {
             return;

@@ -18,9 +18,9 @@ use super::stamp::Stamp;
 pub enum ReplicatedNamingValue {
     /// Settings of a service.
     Service {
-        /// The service.
+        /// Key of the service.
         service: ServiceKey,
-        /// The settings.
+        /// The new service settings; `None` if they were deleted.
         set: Option<ServiceMetadata>,
     },
     /// Settings of a cluster.
@@ -29,7 +29,7 @@ pub enum ReplicatedNamingValue {
         service: ServiceKey,
         /// Name of the cluster.
         cluster: Arc<str>,
-        /// The settings.
+        /// The new cluster settings; `None` if they were deleted.
         set: Option<ClusterMetadata>,
     },
     /// A persistent instance.
@@ -56,7 +56,7 @@ pub enum ReplicatedNamingValue {
         service: ServiceKey,
         /// Address and cluster of the instance, which does not have to exist.
         endpoint: Endpoint,
-        /// The settings.
+        /// The new override; `None` if it was deleted.
         set: Option<InstanceOverride>,
     },
 }
@@ -73,7 +73,7 @@ pub enum ServiceRejection {
     /// The service still has persistent instances.
     #[error("the service still has instances")]
     NotEmpty,
-    /// The service is for instances of the other kind.
+    /// The instance type (ephemeral or persistent) does not match the service.
     #[error("the instance type (ephemeral or persistent) does not match the service")]
     WrongKind,
     /// The settings of an instance have become too large. A single request is limited as well, but several can add up.
@@ -102,7 +102,7 @@ impl Registry {
         if set.is_none()
             && let Some(service) = self.services.get_mut(service)
         {
-            // The service was deleted, so lists must not show it for the usual minute.
+            // Unlist a deleted service immediately, instead of after one minute like an empty service.
             service.was = None;
         }
         self.update_operator_settings(now_ms, service, |overlay| {
@@ -227,7 +227,7 @@ impl Registry {
         }
     }
 
-    /// True for a service without instances of either kind, including an unknown service.
+    /// True if a service has neither ephemeral nor persistent instances, or does not exist.
     pub fn is_without_instances(&self, service: &ServiceKey) -> bool {
         let service = self.services.get(service);
         service.is_none_or(|service| service.empty_since.is_some())

@@ -107,7 +107,8 @@ pub(super) struct Service {
     pub(super) key: ServiceKey,
     /// Logical timestamp of the service, called `lastRefTime` in Nacos. It increases with every visible change.
     pub(super) stamp: Stamp,
-    /// The stamp of the last visible change. `stamp` may have been raised since then without one.
+    /// The stamp of the last visible change. `stamp` may have been raised since then without a visible
+    /// change.
     pub(super) content: Stamp,
     /// True if the service is in the list for [`Registry::take_changed_stamps`](super::registry::Registry::take_changed_stamps).
     pub(super) is_restamped: bool,

@@ -121,7 +121,7 @@ impl Hasher for ChainedHasher {
         self.0 = xxhash_rust::xxh3::xxh3_64_with_seed(bytes, self.0);
     }
 
-    /// Called at the end of a string. It makes no difference for a key that is a single string.
+    /// Called at the end of a string. The terminator is not needed for a key that is a single string.
     fn write_u8(&mut self, end: u8) {
         self.0 = self.0.rotate_left(8) ^ u64::from(end);
     }

@@ -76,9 +76,9 @@ pub struct ServiceSnapshot {
 }
 
 impl ServiceSnapshot {
-    /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to the
-    /// remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`). In contrast
-    /// to Nacos, a threshold of 0 never protects, so that a service whose instances are all unhealthy is shown as such.
+    /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to
+    /// the remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`).
+    /// In contrast to Nacos, a threshold of 0 disables the protection even if all instances are unhealthy.
     pub fn view(&self, filter: &Filter) -> View {
         let taken = self.hosts.iter();
         let taken = taken.filter(|(endpoint, seen)| filter.matches(endpoint, seen));

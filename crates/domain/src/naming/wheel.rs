@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 /// Width of a slot in milliseconds, which is also the maximum delay of a timer.
 const SLOT_MS: u64 = 100;
 
-/// Timers in slots of 100 ms. Setting one costs the logarithm of the number of slots in use (300 for the usual 30 s).
-/// Taking the due ones costs time in proportion to their number.
+/// Timers in slots of 100 ms. Scheduling is logarithmic in the number of slots in use (300 for the usual 30
+/// s). Collecting due timers is linear in their number.
 ///
 /// Postponing a deadline does not update its timer. Instead, the caller detects that the old timer fired too early and
 /// sets a new one.

@@ -22,9 +22,9 @@ use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, cost};
 pub(super) const QUOTA_MIN: f64 = 500.0;
 /// Burst allowance of a quota: the requests allowed for this duration may pass without delay.
 const BURST: Duration = Duration::from_millis(250);
-/// Time for which a node must be overloaded before it is under pressure.
+/// How long a node must be overloaded before throttling starts.
 const PRESSURE_START_DELAY: Duration = Duration::from_millis(100);
-/// Time without overload and without a delay after which the pressure ends.
+/// How long a node must run without overload or delayed requests before throttling ends.
 const PRESSURE_END_DELAY: Duration = Duration::from_secs(1);
 /// Administrator requests per second and address that bypass the quota. Additional ones are treated as ordinary
 /// requests, because entire fleets log in as an administrator.
@@ -40,18 +40,18 @@ pub enum LoadLevel {
     Idle,
     /// The node keeps up with its work.
     Busy,
-    /// Work is starting to queue. This causes no pressure, but lowers an existing quota.
+    /// Work is starting to queue. This does not start throttling, but lowers an existing quota.
     Tight,
     /// Work is queuing for a long time, or a limit shared by all clients is nearly reached.
     Over,
 }
 
-/// The pressure state, and each client's usage since the pressure began.
+/// The overload state of the node, and each client's usage since throttling began.
 #[derive(Debug, Default)]
 pub(super) struct FairShareThrottle {
-    /// Since when all measurements were [`LoadLevel::Over`].
+    /// Start of the current uninterrupted series of [`LoadLevel::Over`] measurements.
     over_since: Option<Duration>,
-    /// When the node was last overloaded or last delayed a request. `None` without pressure.
+    /// When the node was last overloaded or last delayed a request. `None` while throttling is inactive.
     pressed: Option<Duration>,
     /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
     share: Option<f64>,
@@ -80,7 +80,7 @@ impl FairShareThrottle {
         let passed = now.saturating_sub(std::mem::replace(&mut self.ticked, now));
         self.over_since = (strain == LoadLevel::Over).then(|| self.over_since.unwrap_or(now));
         let Some(pressed) = self.pressed else {
-            // One late measurement does not indicate pressure: the process may have been paused.
+            // One late measurement does not indicate overload: the process may have been paused.
             let has_lasted = self
                 .over_since
                 .is_some_and(|since| now >= since + PRESSURE_START_DELAY);

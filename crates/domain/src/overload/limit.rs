@@ -17,9 +17,9 @@ const USER_BYTES_MAX: usize = 256;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Limit {
-    /// An address or a network; empty for all.
+    /// An IP address or CIDR range; empty to match all addresses.
     pub address: String,
-    /// Name of a user or of an API token; empty for all.
+    /// Name of a user or of an API token; empty to match all users.
     pub user: String,
     /// Maximum number of requests per second.
     pub requests: Option<u32>,

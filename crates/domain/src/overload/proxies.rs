@@ -11,12 +11,13 @@ use std::time::Duration;
 
 /// Time within which connections count as having closed together.
 const FAILURE_DETECTION_WINDOW: Duration = Duration::from_secs(2);
-/// Fewer closed connections than this count as a proxy failure only if no other connection remains, as in a small
-/// deployment.
+/// Minimum number of closed connections that indicates a proxy failure. Fewer are enough if no connection
+/// remains open, as in a small deployment.
 const CLOSED_CONNECTIONS_MIN: usize = 50;
 /// Maximum time for which instances are retained after a proxy failure.
 const INSTANCE_RETENTION: Duration = Duration::from_secs(60);
-/// Maximum time that one step advances. While the process is paused, clients have no chance to reconnect.
+/// Maximum amount by which one tick advances the detector's clock. While the process is paused, clients have
+/// no chance to reconnect.
 const CLOCK_STEP_MAX: Duration = Duration::from_millis(500);
 
 /// Tracks the connections from configured proxies. Its size is bounded by the open and recently closed connections.
@@ -32,7 +33,7 @@ struct Proxy {
     open: usize,
     /// Close times of the connections within the window, oldest first.
     ended: VecDeque<Duration>,
-    /// Closed connections within the window that are not yet retained.
+    /// Recently closed connections that have not been attributed to a proxy failure.
     held: VecDeque<(Duration, Arc<str>)>,
     /// Connections that closed in a proxy failure, oldest first.
     kept: VecDeque<(Duration, Arc<str>)>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The rate limiter state of one client.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct GcraLimiter {
-    /// The time at which all charged costs are paid off (the theoretical arrival time in GCRA).
+    /// The theoretical arrival time of GCRA: the time at which the token bucket is full again.
     paid: Duration,
 }
 
@@ -24,18 +24,18 @@ impl GcraLimiter {
         self.paid = self.next_theoretical_arrival_time(now, cost, rate);
     }
 
-    /// Caps the debt so that it is paid off by this time.
+    /// Caps the backlog so that the token bucket is full again by the given time.
     pub(super) fn cap_debt(&mut self, time: Duration) {
         self.paid = self.paid.min(time);
     }
 
-    /// True if there is no debt, so that a new limiter would behave the same.
+    /// True if the token bucket is full, so that the limiter can be discarded.
     pub(super) fn is_idle(self, now: Duration) -> bool {
         self.paid <= now
     }
 
     fn next_theoretical_arrival_time(self, now: Duration, cost: u32, rate: f64) -> Duration {
-        // At a rate of 0, the debt is never paid off.
+        // At a rate of 0, the token bucket never refills.
         let takes = Duration::try_from_secs_f64(f64::from(cost) / rate).unwrap_or(Duration::MAX);
         self.paid.max(now).saturating_add(takes)
     }

@@ -140,7 +140,7 @@ fn queue_drains_and_stays_short_during_flood() {
     assert!(served > 30 * 7_500, "the node was not kept busy: {served}");
 }
 
-/// Delayed requests cause no load, so they cannot sustain the pressure.
+/// Delayed requests cause no load, so they cannot keep throttling active.
 #[test]
 fn pressure_ends_once_node_keeps_up_with_flood() {
     let mut gate = AdmissionController::default();
@@ -165,8 +165,7 @@ fn process_pause_causes_no_pressure() {
     assert!(!gate.is_under_pressure());
 }
 
-/// Each subscription is sent after the response to the previous one, next to a quiet client on a node that never
-/// recovers.
+/// A gateway subscribes sequentially on a permanently overloaded node that also has a low-traffic client.
 #[test]
 fn gateway_completes_ten_thousand_subscriptions() {
     let (mut gate, mut now, mut ticked) = (AdmissionController::default(), Duration::ZERO, Duration::ZERO);

@@ -50,8 +50,8 @@ impl ApprovalContext<'_> {
         self.has_ids.then(|| self.directory.account_id(name))
     }
 
-    /// Whether a name still belongs to the account that acted under it, which had this ID and existed at this log
-    /// index.
+    /// Whether `name` still refers to the same account: one that has the given ID and existed at the log
+    /// index `index`.
     fn is_same_account(self, name: &str, id: Option<u64>, index: u64) -> bool {
         let existed = self.directory.user(name).is_none_or(|user| user.created <= index);
         !self.has_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
@@ -80,8 +80,8 @@ impl Proposal {
         }
     }
 
-    /// Whether all editors are users. Otherwise one additional approval is required: a token or the local machine does
-    /// not identify the person behind it, who may be one of the approvers.
+    /// Whether all editors are users. Otherwise one additional approval is required: an API token or an
+    /// unauthenticated local request does not identify the person behind it, who may be one of the approvers.
     fn is_edited_only_by_users(&self, people: ApprovalContext<'_>) -> bool {
         self.editors.iter().all(|name| {
             people.directory.user(name).is_some()
@@ -103,14 +103,14 @@ impl Proposal {
         })
     }
 
-    /// Whether a user or API token that acts now has write permission for everything that the proposal changes.
+    /// Whether the calling user or API token has write permission for everything that the proposal changes.
     pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.is_permitted(name, people, |_| true)
     }
 
-    /// The same permission check for a user who acted earlier. A user who approved or scheduled this revision was
-    /// logged in after it was created. Below feature level 4, neither the revision time nor each login was stored, so
-    /// such a revision has no time limit.
+    /// Whether an earlier approver or scheduling user still has permission to publish. A user who approved or
+    /// scheduled this revision was logged in after it was created. Below feature level 4, neither the
+    /// revision time nor each login was stored, so such a revision has no time limit.
     fn is_still_permitted(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.is_permitted(name, people, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);

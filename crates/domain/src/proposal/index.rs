@@ -82,9 +82,9 @@ impl ProposalIndex {
         has_room.then_some(()).ok_or(ProposalError::TooManyOpen)
     }
 
-    /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that its author
-    /// can read the outcome. With `by_author`, the oldest proposal of the author with the most is chosen, so that no
-    /// author can evict those of others.
+    /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that
+    /// its author can read the outcome. With `by_author`, the oldest proposal of the author with the most
+    /// finished proposals is chosen, so that no author can evict other authors' proposals.
     pub fn next_to_evict(&self, newest: u64, by_author: bool) -> Option<u64> {
         let others = || {
             self.0

@@ -46,7 +46,7 @@ pub struct ProposedChange {
 pub struct PublishedVersion {
     /// MD5 of the content.
     pub md5: Md5,
-    /// The content.
+    /// The published config content.
     pub content: Bytes,
     /// Attributes of the version.
     pub attributes: Attributes,
@@ -118,7 +118,7 @@ impl ProposedChange {
         }
     }
 
-    /// The config.
+    /// Returns the key of the changed config.
     pub fn key(&self) -> ConfigKey {
         ConfigKey::new(&self.namespace(), &self.group_name, &self.data_id)
     }
@@ -155,7 +155,7 @@ impl ProposedChange {
         }
     }
 
-    /// Whether both change the same version of a config, or the same prompt or skill.
+    /// Whether both changes target the same version of a config, or the same prompt or skill.
     pub fn has_same_target(&self, other: &ProposedChange) -> bool {
         self.data_id == other.data_id
             && self.group_name == other.group_name

@@ -13,7 +13,7 @@ use crate::syntax::{self, Format};
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ProposalView {
-    /// The proposal.
+    /// The stored proposal, without its content.
     #[serde(flatten)]
     pub proposal: Proposal,
     /// Number of required approvals; for a finished proposal, the number received.
@@ -54,7 +54,7 @@ pub enum Warning {
     /// The proposal builds on the proposal with this ID.
     #[error(
         "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
-         fail if that one fails"
+         fail if the earlier proposal fails"
     )]
     After(u64),
 }
@@ -98,9 +98,9 @@ pub struct ProposedContent {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct EarlierScheduledChange {
-    /// ID of its proposal.
+    /// ID of the proposal that contains the earlier change.
     pub id: u64,
-    /// The content of that change; `None` for a removal.
+    /// The content of the earlier change; `None` for a removal.
     pub content: Option<String>,
 }
 

@@ -50,12 +50,12 @@ const PREVIEW_NAMES_MAX: usize = 100;
 pub struct Rule {
     /// Group pattern, with `*` as a wildcard; empty for all groups.
     pub group_name: String,
-    /// Data ID pattern, with the same syntax.
+    /// Data ID pattern, with `*` as a wildcard; empty for all Data IDs.
     pub data_id: String,
     /// Number of approvals required from other users.
     pub approvals: u32,
-    /// Whether the rule also covers the prompts or skills that its group names. `state` sets this from feature level 4,
-    /// so an older rule covers only the configs of such a group.
+    /// Whether the rule also covers the prompts or skills if its group is `prompt` or `skill`. `state` sets
+    /// this from feature level 4, so an older rule covers only the configs of such a group.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
 }
@@ -65,9 +65,9 @@ pub struct Rule {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RulesPreview {
-    /// For each rule, the first N users who could approve all changes that the rule covers.
+    /// For each rule, up to 100 users who could approve all changes that the rule covers.
     pub approvers: Vec<Vec<String>>,
-    /// The first N administrators. They approve changes that relax the rules.
+    /// Up to 100 administrators. They approve changes that relax the rules.
     pub administrators: Vec<String>,
     /// Groups that no rule covers, because a rule must name them explicitly.
     pub left_open: Vec<&'static str>,
@@ -162,7 +162,7 @@ impl Rule {
     }
 }
 
-/// The rules of all namespaces that have any.
+/// The approval rules, by namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rules(BTreeMap<NamespaceId, Vec<Rule>>);
 
@@ -225,8 +225,8 @@ impl Rules {
         self.required_approvals_for_rule_change(namespace, wanted) == 0
     }
 
-    /// Number of approvals required to set these rules: that of the strictest current rule, unless they preserve all
-    /// current rules.
+    /// Number of approvals required to replace the rules: 0 if all current rules are preserved, otherwise as
+    /// many as the strictest current rule requires.
     pub(super) fn required_approvals_for_rule_change(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
         let keeps = |rule: &Rule| {
             let mut same = wanted

@@ -131,7 +131,7 @@ struct PendingChanges {
     /// Used to look up earlier rows that are not kept in memory.
     tables: Tables,
     batch: TablesBatch,
-    /// Last entry included; `None` while there is none.
+    /// The last log entry whose changes are included; `None` before the first entry.
     point: Option<LogBase>,
     configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
     grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
@@ -191,8 +191,9 @@ impl PendingChanges {
 }
 
 impl State {
-    /// Applies the next committed entries. Their effects and the new applied point are written to the tables in one
-    /// batch, and then become visible to readers. (Trimming the history or the audit log starts a new batch.)
+    /// Applies the next committed entries. Their effects and the new applied index are written to the tables
+    /// in one batch, and then become visible to readers. (Trimming the history or the audit log starts a new
+    /// batch.)
     ///
     /// # Errors
     /// See [`ApplyError`]. No part of the failed batch is stored or visible.
@@ -313,8 +314,8 @@ impl State {
             DedupResult::Fresh => {}
         }
         let outcome = match envelope.command {
-            // Checked first, because a node that knows this command must reject it with the same outcome as a node that
-            // does not.
+            // Check the feature level first, so that nodes reject the command with the same outcome whether
+            // or not they can decode it.
             _ if envelope.level > self.level => Outcome::Refused(InvalidCommand::FeatureLevel),
             Ok(_)
                 if envelope
@@ -328,7 +329,7 @@ impl State {
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
                     _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.is_release() => 0,
-                    // A release can only start at an earlier entry.
+                    // A release ID must be the index of an earlier log entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
                 };

@@ -32,7 +32,7 @@ pub(super) const EMERGENCY_PREFIX: &str = "emergency: ";
 /// Maximum length of a switch's value in an audit row.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// One row: who changed what.
+/// An audit log entry: who changed which object, and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
     /// Time of the change on the node that received the request, as Unix time in milliseconds.
@@ -84,7 +84,7 @@ impl Record {
     }
 }
 
-/// Range of existing rows: exactly those numbered `oldest..next`.
+/// The range of existing audit rows, numbered `oldest..next`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuditRowRange {
     pub(super) oldest: u64,
@@ -196,7 +196,8 @@ pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, l
     }
 }
 
-/// The row for any other command, from the action and target given by [`describe_command`] and the author.
+/// Builds the audit row for a command that changes no config, from the action and target given by
+/// [`describe_command`] and the author.
 pub(super) fn command_record(action: Action, target: String, author: Author) -> Record {
     Record {
         at_ms: author.now_ms,
@@ -307,7 +308,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
         };
         return Some((Action::SwitchSet, format!("{name}={value}")));
     }
-    // Other names are delivery positions, which the server writes itself.
+    // The other webhook keys store delivery positions, which the server writes itself.
     let (entry, number) = name.split_once(':')?;
     let action = if value.is_empty() {
         Action::WebhookRemove

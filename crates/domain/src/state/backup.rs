@@ -27,7 +27,7 @@ use crate::state::Feature;
 /// What a backup contains besides configs, namespaces and services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackupScope {
-    /// Users, their permissions, API tokens and the audit log.
+    /// Whether the backup includes users, their permissions, API tokens and the audit log.
     pub users: bool,
     /// Whether the backup includes all secrets that [`has_secret`] detects. Ignored unless `users` is set.
     pub secrets: bool,
@@ -49,10 +49,10 @@ pub enum BackupRow {
     Variant(Box<Gray>),
     /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
-        /// The change; without its content if `content_follows`.
+        /// The history row. Its content is omitted if `content_follows` is set.
         row: Box<ConfigHistoryRow>,
-        /// The content is that of the next change to the stable version, or that of the current config if there is
-        /// none.
+        /// If true, the content is stored in the next history row of the stable version or, if there is none,
+        /// in the current config.
         content_follows: bool,
     },
     /// A namespace created by a user.
@@ -61,7 +61,7 @@ pub enum BackupRow {
     Instance,
     /// A user, a role of a user, or a permission of a role.
     Access(DirectoryChange),
-    /// Anything else.
+    /// A row of any other kind.
     Other,
 }
 
@@ -77,8 +77,8 @@ impl Reader {
         )?)
     }
 
-    /// Writes the current state to `out`. `manifest` is called with the log position that the backup represents, and with the
-    /// feature level at it.
+    /// Writes the current state to `out`. `manifest` is called with the log position that the backup
+    /// represents, and with the feature level at that position.
     ///
     /// # Errors
     /// Writing to `out` or reading the tables failed.
@@ -181,7 +181,7 @@ pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration)
     match row {
         (rows::FEATURE_LEVEL, _, row) => match rows::read_level(row.clone()) {
             Ok(level) => rows::encode_feature_level(level, now_ms),
-            // The node fails to start with this row and reports the reason.
+            // Keep an invalid row unchanged: the node then fails at startup and reports the error.
             Err(_) => row.clone(),
         },
         (rows::MEMBERSHIP, ..) => rows::encode_membership(point.id.index, configuration),

@@ -75,7 +75,7 @@ pub enum Command {
         /// The configs to remove, at most [`REMOVE_BATCH_MAX`]. A config with a different ID was deleted and recreated
         /// after the listing, and is kept.
         configs: Vec<(ConfigKey, ConfigId)>,
-        /// Author, time, address and reason.
+        /// Author, time, client address and reason of the change.
         authorship: Authorship,
     },
     /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
@@ -149,14 +149,15 @@ pub struct Author {
     pub user: String,
     /// Peer address of the client's connection; empty for commands of the server itself.
     pub address: String,
-    /// The type of the author. Any type other than a program requires feature level 3.
+    /// The type of the author. Any type other than [`AuthorType::Program`] requires feature level 3.
     pub standing: AuthorType,
     /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
     /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
     /// first entry. The outcome is then [`Outcome::Released`](super::Outcome::Released). Requires feature level 4.
     pub release: Option<u64>,
-    /// The reason for a change of a prompt or a skill; changes of configs carry their own. Only together with `release`.
+    /// The reason for a change of a prompt or a skill; config commands have their own reason field. Set only
+    /// together with `release`.
     pub reason: String,
 }
 
@@ -653,7 +654,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
     if put.earlier.len() > IMPORTED_HISTORY_MAX {
-        return Err(CommandError::Malformed("too many earlier changes"));
+        return Err(CommandError::Malformed("too many imported history entries"));
     }
     Ok(Publish {
         key: key_from_wire(put.key)?,
@@ -705,7 +706,7 @@ fn key_to_wire(key: &ConfigKey) -> wire::ConfigKey {
 }
 
 fn key_from_wire(key: Option<wire::ConfigKey>) -> Result<ConfigKey, CommandError> {
-    let key = key.ok_or(CommandError::Malformed("a key is missing"))?;
+    let key = key.ok_or(CommandError::Malformed("the config key is missing"))?;
     let key = ConfigKey::new(&NamespaceId::new(&key.namespace), &key.group, &key.data_id);
     let fits = key.as_bytes().len() <= super::KEY_BYTES_MAX;
     if key.is_storable() && fits {
@@ -735,7 +736,7 @@ fn authorship_to_wire(authorship: &Authorship) -> wire::Origin {
 }
 
 fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, CommandError> {
-    let origin = origin.ok_or(CommandError::Malformed("the origin is missing"))?;
+    let origin = origin.ok_or(CommandError::Malformed("the author information is missing"))?;
     Ok(Authorship {
         now_ms: origin.now_ms,
         user: origin.user,

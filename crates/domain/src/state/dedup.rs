@@ -54,7 +54,7 @@ pub(super) struct Sessions {
     changes: DirtyRows,
 }
 
-/// One session.
+/// The deduplication state for one run of a proposing node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Session {
     pub(super) incarnation: Incarnation,
@@ -159,7 +159,7 @@ impl Sessions {
         }
     }
 
-    /// Decides what to do with an operation and applies the low watermark it carries.
+    /// Checks whether an operation is a duplicate, and advances the session's low watermark.
     pub(super) fn check_duplicate(&mut self, operation: OperationId, low_watermark: u64) -> DedupResult {
         let Some(session) = self.nodes.get_mut(&operation.node) else {
             return DedupResult::Unknown;

@@ -13,7 +13,8 @@ const RECENT_DIGESTS_MAX: usize = 4_096;
 /// For older entries, one digest is kept per interval of this many entries.
 pub const CHECKPOINT_INTERVAL: u64 = 64;
 
-/// Maximum number of older digests (32 KiB). Nodes may be up to 65,536 entries apart and still find a common point.
+/// Maximum number of older digests (32 KiB). Nodes may be up to 65,536 entries apart and still find a common
+/// index to compare.
 const CHECKPOINTS_MAX: usize = 1_024;
 
 /// A log position and the digest of the state at that position.
@@ -47,8 +48,8 @@ pub(super) struct DigestHistory {
 }
 
 impl DigestHistory {
-    /// Discards all points and restarts from this one. Called after a snapshot is installed, because earlier points
-    /// belong to another state.
+    /// Discards all digests and restarts from the given position. Called after a snapshot is installed,
+    /// because earlier digests describe the replaced state.
     pub(super) fn restart(&mut self, point: DigestPoint) {
         *self = DigestHistory::default();
         if point.index > Index(0) {
@@ -84,7 +85,7 @@ fn push_bounded(points: &mut VecDeque<DigestPoint>, point: DigestPoint, most: us
     points.push_back(point);
 }
 
-/// Finds a point in a list whose points are `step` entries apart.
+/// Finds the digest for a log index in a list whose digests are `step` entries apart.
 fn find_point(points: &VecDeque<DigestPoint>, index: Index, step: u64) -> Option<DigestPoint> {
     let behind = index.0.checked_sub(points.front()?.index.0)?;
     let place = usize::try_from(behind / step).ok()?;

@@ -15,7 +15,7 @@ use crate::naming::ReplicatedNamingValue;
 pub enum Event {
     /// Listeners of this config may now see a different version.
     ConfigChanged {
-        /// The config.
+        /// Key of the changed config.
         key: ConfigKey,
         /// Log index of the change. A reader that has applied this index sees the change.
         index: Index,
@@ -26,7 +26,7 @@ pub enum Event {
     },
     /// A namespace was created, renamed or deleted.
     NamespaceChanged {
-        /// The namespace.
+        /// ID of the changed namespace.
         id: NamespaceId,
         /// Log index of the change.
         index: Index,
@@ -77,7 +77,7 @@ pub enum Event {
     },
     /// The cluster has reached this feature level and allows its commands.
     FeatureLevelRaised {
-        /// The level.
+        /// The new feature level.
         level: u32,
         /// Log index of the change.
         index: Index,

@@ -56,10 +56,10 @@ features! {
     ClientLimits = 4, "Rate limits for clients";
     SyncOptions = 4, "Sync with `--decrypt`, or with several or changed addresses";
     ImportedServiceSettings = 4, "Imported settings of a service are kept until its first instance registers";
-    InstanceRelease = 4, "An instance that is brought online follows its application again";
+    InstanceRelease = 4, "Bringing an instance online lets its application control `enabled` again";
     AccessRevisions = 5, "No write succeeds with a revoked permission, even on a stale node";
-    OrderedRetention = 5, "History expires in write order, regardless of wrong clocks";
-    SyncBase = 5, "The sync base of migrations";
+    OrderedRetention = 5, "History expires in write order, regardless of clock skew";
+    SyncBase = 5, "A shared merge base for import, export and live sync";
     LocalAdministrators = 5, "Additional local administrators";
 }
 
@@ -74,7 +74,7 @@ impl Feature {
         let mut table = "| Level | Since version | Feature |\n|---|---|---|\n".to_owned();
         for (feature, description) in Feature::DESCRIPTIONS {
             let level = feature.level();
-            writeln!(table, "| {level} | 0.{level} | {description} |").expect("a string can be written");
+            writeln!(table, "| {level} | 0.{level} | {description} |").expect("writing to a String cannot fail");
         }
         table
     }

@@ -56,14 +56,14 @@ pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHe
 /// A history head that was changed by the log entries being applied.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HeadChange {
-    /// The changed head.
+    /// The row range of the history after the change.
     pub(super) now: HistoryHead,
     /// Whether the history belonged to a key without a stable version before the current log entries were applied.
     was_orphan: bool,
 }
 
 impl HeadChange {
-    /// Starts tracking an unchanged head.
+    /// Starts tracking changes to a history, from its current row range.
     pub(super) fn new(head: HistoryHead, has_formal: bool) -> HeadChange {
         HeadChange {
             now: head,
@@ -138,7 +138,7 @@ pub(super) fn load(
     }
 }
 
-/// Looks up one head in the tables.
+/// Reads the head (row range) of a config's history from the tables.
 pub(super) fn look_up_head(
     tables: &Tables,
     key: &ConfigKey,
@@ -177,7 +177,7 @@ where
     Ok(heads)
 }
 
-/// Merges configs with their heads in one pass; both are in the same order.
+/// Attaches each history head to its config in one pass. Both inputs are sorted by key.
 fn attach_heads(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
@@ -194,7 +194,7 @@ fn attach_heads(
         }
         let key = ConfigKey::from_bytes(&name).ok_or_else(|| RowError {
             table: "history heads",
-            why: "the key is malformed".into(),
+            why: "malformed row key".into(),
         })?;
         orphans.add(orphans.hasher.hash_one(&key));
     }

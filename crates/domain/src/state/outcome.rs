@@ -63,7 +63,7 @@ pub enum Outcome {
     ResourceRefused,
     /// An approval rule requires other users to approve this change first. Nothing was changed.
     ApprovalMissing,
-    /// The proposal with this number was changed or published.
+    /// The proposal with this ID was changed or published.
     ProposalDone(u64),
     /// The change to a proposal was rejected.
     ProposalRefused(ProposalError),
@@ -77,7 +77,7 @@ pub enum Outcome {
     BatchRefused {
         /// Position of the step in the batch.
         position: u32,
-        /// The reason.
+        /// Why the step was rejected.
         reason: BatchStepError,
     },
 }
@@ -151,7 +151,7 @@ impl Outcome {
         }
     }
 
-    /// Decodes an outcome. `None` for values that no version up to this one has written.
+    /// Decodes an outcome. Returns `None` for values unknown to this server version.
     pub(super) fn from_row((kind, first, second): (u32, u64, u64)) -> Option<Outcome> {
         let number = || u32::try_from(first).ok();
         Some(match kind {
@@ -272,7 +272,7 @@ const INVALID_COMMANDS: [InvalidCommand; 3] = [
 
 fn position<T: PartialEq>(all: &[T], one: &T) -> u64 {
     let position = all.iter().position(|other| other == one);
-    position.expect("every variant is in its list") as u64
+    position.expect("every error variant is listed in its encoding table") as u64
 }
 
 fn item_at_position<T>(all: &[T], position: u64) -> Option<&T> {

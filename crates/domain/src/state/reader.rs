@@ -288,7 +288,7 @@ impl Reader {
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
             let (key, head) = head?;
             let key =
-                ConfigKey::from_bytes(&key).ok_or_else(|| history_error("a key is malformed".into()))?;
+                ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if self.get(&key).is_some() || !wanted(&key) {
                 continue;
             }
@@ -519,7 +519,7 @@ impl InMemoryState {
             let (key, row) = row?;
             let malformed = |_cause| RowError {
                 table: "namespaces",
-                why: "the key is malformed".into(),
+                why: "malformed row key".into(),
             };
             let id = NamespaceId::new(std::str::from_utf8(&key).map_err(malformed)?);
             let namespace = rows::read_namespace(row)?;
@@ -558,7 +558,7 @@ fn read_history_head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead
     Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
 }
 
-/// Reads a history row; `None` if the row or its content is lost.
+/// Reads a history row; `None` if the row or its content was lost to corruption.
 fn read_history_row(
     tables: &TablesView,
     key: &ConfigKey,
@@ -571,7 +571,7 @@ fn read_history_row(
     }
 }
 
-/// The rows with these numbers, except for lost ones.
+/// Reads the history rows with these sequence numbers, skipping rows lost to corruption.
 fn stored_rows<'a>(
     tables: &'a TablesView,
     key: &'a ConfigKey,

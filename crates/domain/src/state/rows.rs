@@ -114,8 +114,8 @@ pub struct RowError {
     pub why: String,
 }
 
-/// Range of the existing rows in a config's history: those numbered `oldest..next`, except for lost ones
-/// ([`DISCARDABLE_TABLES`]).
+/// Range of the existing rows in a config's history: those numbered `oldest..next`, except for rows discarded
+/// as corrupt ([`DISCARDABLE_TABLES`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct HistoryHead {
     /// Number of the oldest row.
@@ -283,7 +283,7 @@ pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
 
 pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, RowError> {
     let table = "configs";
-    let key = ConfigKey::from_bytes(key).ok_or_else(|| row_error(table)("the key is malformed"))?;
+    let key = ConfigKey::from_bytes(key).ok_or_else(|| row_error(table)("malformed row key"))?;
     let row = wire::ConfigRow::decode(row).map_err(row_error(table))?;
     let md5 = md5_from_wire(&row.md5).map_err(row_error(table))?;
     let attributes = Attributes {
@@ -404,14 +404,14 @@ pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
 
 pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<Gray, RowError> {
     let table = "grays";
-    let malformed = || row_error(table)("the key is malformed");
+    let malformed = || row_error(table)("malformed row key");
     let end = key.iter().rposition(|&byte| byte == 0).ok_or_else(malformed)?;
     let (key, name) = key.split_at(end);
     let name = std::str::from_utf8(name.get(1..).unwrap_or_default()).map_err(row_error(table))?;
     let key = ConfigKey::from_bytes(key).ok_or_else(malformed)?;
     let row = wire::GrayRow::decode(row).map_err(row_error(table))?;
     let md5 = md5_from_wire(&row.md5).map_err(row_error(table))?;
-    let rule = row.rule.ok_or_else(|| row_error(table)("the rule is missing"))?;
+    let rule = row.rule.ok_or_else(|| row_error(table)("the gray rule is missing"))?;
     let attributes = attributes_from_wire(row.r#type, row.app_name, row.encrypted_data_key, row.more)
         .map_err(row_error(table))?;
     Ok(Gray {
@@ -442,7 +442,7 @@ pub(super) fn encode_history_head(head: HistoryHead) -> wire::HistoryHead {
 pub(super) fn read_history_head(row: Bytes) -> Result<HistoryHead, RowError> {
     let row = wire::HistoryHead::decode(row).map_err(row_error("history heads"))?;
     if row.oldest > row.next {
-        return Err(row_error("history heads")("the range is reversed"));
+        return Err(row_error("history heads")("the row range ends before it starts"));
     }
     Ok(HistoryHead {
         oldest: row.oldest,
@@ -467,19 +467,19 @@ pub(super) fn history_prefix(key: &ConfigKey) -> Vec<u8> {
 /// Extracts the sequence number from the key of a history row.
 pub(super) fn read_history_sequence(key: &[u8]) -> Result<u64, RowError> {
     let sequence = key.last_chunk().copied().map(u64::from_be_bytes);
-    sequence.ok_or_else(|| row_error("history")("the key is malformed"))
+    sequence.ok_or_else(|| row_error("history")("malformed row key"))
 }
 
 /// Extracts the config key from the key of a history row.
 pub(super) fn read_history_config_key(key: &[u8]) -> Result<ConfigKey, RowError> {
     let end = key.len().checked_sub(9);
     let config = end.and_then(|end| ConfigKey::from_bytes(key.get(..end)?));
-    config.ok_or_else(|| row_error("history")("the key is malformed"))
+    config.ok_or_else(|| row_error("history")("malformed row key"))
 }
 
 /// A history row in its stored form.
 pub(super) struct StoredHistory {
-    /// The row; without its content if `content_follows`.
+    /// The history row. Its content is omitted if `content_follows` is set.
     pub(super) row: ConfigHistoryRow,
     /// The content is stored in the next row of the stable version, or in the current config if there is no such row.
     pub(super) content_follows: bool,
@@ -594,7 +594,7 @@ pub(super) fn day_key(day: u64, key: &ConfigKey) -> Vec<u8> {
 }
 
 pub(super) fn read_day_key(key: &[u8]) -> Result<(u64, ConfigKey), RowError> {
-    let malformed = || row_error("history days")("the key is malformed");
+    let malformed = || row_error("history days")("malformed row key");
     let (day, key) = key.split_at_checked(8).ok_or_else(malformed)?;
     let key = ConfigKey::from_bytes(key).ok_or_else(malformed)?;
     Ok((read_trailing_number(day, 0, "history days")?, key))
@@ -605,7 +605,7 @@ fn read_trailing_number(key: &[u8], at: usize, table: &'static str) -> Result<u6
     let bytes = key.get(at..).and_then(|bytes| <[u8; 8]>::try_from(bytes).ok());
     bytes
         .map(u64::from_be_bytes)
-        .ok_or_else(|| row_error(table)("the key is malformed"))
+        .ok_or_else(|| row_error(table)("malformed row key"))
 }
 
 fn row_error<E: ToString>(table: &'static str) -> impl Fn(E) -> RowError {

@@ -37,7 +37,7 @@ impl Mode {
     }
 }
 
-/// The mode for some configs of a namespace.
+/// The syntax check mode for the configs that match a Data ID pattern.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -48,11 +48,11 @@ impl Mode {
 pub struct Rule {
     /// Data ID pattern, with `*` as a wildcard.
     pub data_id: String,
-    /// The mode.
+    /// How syntax errors in matching configs are handled.
     pub mode: Mode,
 }
 
-/// The rules of a namespace.
+/// The syntax check rules of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",

@@ -84,7 +84,7 @@ struct Tables<'s> {
     around: Vec<Option<usize>>,
     /// The key that is being read, with its parts.
     path: Vec<(Cow<'s, str>, Span)>,
-    /// Whether that key has more than [`KEY_PARTS_MAX`] parts.
+    /// Whether the current key has more than [`KEY_PARTS_MAX`] parts.
     is_long: bool,
 }
 
@@ -165,7 +165,7 @@ impl<'s> Tables<'s> {
         Ok(Some((table, name, at)))
     }
 
-    /// A header: `[a.b]`, or `[[a.b]]` for an array.
+    /// Handles a table header: `[a.b]`, or `[[a.b]]` for an array of tables.
     fn begin_table(&mut self, is_array: bool) -> TomlResult<()> {
         let defined = Node::Table { is_defined: true };
         let Some((parent, name, at)) = self.resolve_parent_table(0, true)? else {

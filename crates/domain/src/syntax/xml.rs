@@ -11,8 +11,8 @@ use super::PositionedError;
 /// The parser uses up to 100 bytes per element. A document with more elements is only partially checked.
 const NODES_MAX: u32 = 1_000_000;
 
-/// Placeholder for a colon during the check. Java parsers are not namespace-aware by default: they treat a colon as an
-/// ordinary name character, as this character is.
+/// Placeholder for a colon during the check. Java parsers are not namespace-aware by default: they treat a
+/// colon as an ordinary name character, so the placeholder is a name character too.
 const COLON_PLACEHOLDER: char = '\u{2d0}';
 
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {

@@ -42,7 +42,7 @@ impl VersionTransition {
 }
 
 impl Summary {
-    /// The version that follows the highest one.
+    /// Returns the next version number after the highest existing version.
     pub fn next_version(&self) -> String {
         let greatest = self
             .version_states()
@@ -126,7 +126,7 @@ impl Summary {
         }
     }
 
-    /// Removes a hidden version; does nothing for others.
+    /// Removes a draft or offline version; does nothing for a published version.
     pub fn remove_hidden(&mut self, version: &str) {
         let Some(all) = self
             .0

@@ -55,14 +55,14 @@ pub fn set_own_namespace(server: &mut Object, namespace: &NamespaceId) {
     }
 }
 
-/// The namespace for which the references of a version were written.
+/// Returns the namespace in which the specification was originally stored.
 fn own_namespace(server: &Object) -> Option<NamespaceId> {
     if let Some(named) = string_field(server, NAMESPACE_FIELD) {
         return Some(NamespaceId::new(named));
     }
     let name = string_field(server, "name")?;
     let is_own = |service: &ServiceRef| {
-        // Nacos 3.0 names the service after the server alone.
+        // Nacos 3.0 uses the server name, without the version, as the service name.
         let is_named =
             service.service == name || server_name_from_service(&service.service).as_deref() == Some(name);
         let id = derive_server_id(NamespaceId::new(&service.namespace).as_str(), name);

@@ -51,7 +51,7 @@ fn address(data: &Object) -> Option<Address> {
     Some((string_field(data, "address")?.to_owned(), port))
 }
 
-/// Adds to a client's specification the reference to the service that contains its addresses.
+/// Adds a reference to the backend service to a specification sent by a client.
 ///
 /// # Errors
 /// See [`InvalidEndpointSpec`].
@@ -109,7 +109,7 @@ pub fn add_service_reference(
     Ok(server)
 }
 
-/// Where a version is served.
+/// The backend of an MCP server version: a service or a fixed address.
 enum Endpoint {
     /// Served by the instances of a service.
     Service(ServiceRef),

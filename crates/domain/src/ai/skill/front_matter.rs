@@ -21,7 +21,7 @@ pub(super) struct Field {
     pub(super) line: usize,
 }
 
-/// The [`KNOWN_FIELDS`] fields that are present in the block.
+/// The [`KNOWN_FIELDS`] that are present in the front matter.
 pub(super) type Fields = BTreeMap<&'static str, Field>;
 
 /// Reads the fields of a `SKILL.md`.
@@ -43,7 +43,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
     Ok(fields)
 }
 
-/// Splits the file into the block and the remainder, which starts at the second `---` line.
+/// Splits the file into the front matter and the remainder, which starts at the second `---` line.
 fn split_front_matter(main: &str) -> Option<(&str, &str)> {
     let (first, rest) = main.split_once('\n')?;
     if first.trim_start_matches('\u{feff}').trim_end() != "---" {
@@ -59,7 +59,8 @@ fn split_front_matter(main: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// Whether two files differ at most in the `version:` line of the block. Nacos and rnacos 0.3 write that line.
+/// Whether two files differ at most in the `version:` line of the front matter. Nacos and rnacos 0.3 write
+/// that line.
 pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
         let (yaml, rest) = split_front_matter(std::str::from_utf8(main).ok()?)?;

@@ -161,7 +161,7 @@ fn platform_specific_file_names_are_decoded() {
     ] {
         assert_eq!(read(name).as_deref(), Ok(path));
     }
-    // Shift JIS
+    // A file name encoded in Shift JIS.
     assert!(matches!(
         read(b"\x90\xe0\x96\xbe.md"),
         Err(InvalidSkill::PathEncoding(_))

@@ -116,9 +116,9 @@ impl Distro {
             let since = now_ms.saturating_sub(absent_ms);
             let known = self.absent.entry(origin).or_insert(since);
             *known = since.min(*known);
-            // The most recent contact of any node counts. Two reports are ignored, because they contain no real
-            // contact: those of a node about its own earlier runs, and those of a node that only retries to drop the
-            // last records.
+            // Track the most recent contact reported by any node. Ignore reports that reflect no real
+            // contact: from a node about its own earlier runs, and from a node that is only retrying to drop
+            // the remaining records.
             let is_hearing = origin.node != from && absent_ms < GRACE_PERIOD_MS - VERIFY_INTERVAL_MS;
             let heard_ms = self.heard_ms.get_mut(&origin).filter(|_| is_hearing);
             if let Some(heard_ms) = heard_ms {

@@ -18,7 +18,7 @@ const DELIVERY_TIMEOUT_MS: u64 = 3 * PEER_TIMEOUT_MS;
 /// Maximum number of stamps resent at a time to members that were disconnected when the stamps changed.
 const STAMPS_RESENT_MAX: usize = 8 * STAMPS_PER_MESSAGE_MAX;
 
-/// Stamps that have to be sent.
+/// Service stamps (logical timestamps) that have not been delivered to all peers yet.
 #[derive(Debug)]
 pub(super) struct PendingStamps {
     /// Time at which stamps were last sent, in monotonic milliseconds.
@@ -46,7 +46,7 @@ impl PendingStamps {
         self.missed.extend(self.sent.iter().flatten().cloned());
     }
 
-    /// The stamps to send now; usually none.
+    /// Takes the service stamps that are due to be sent. The result is usually empty.
     fn take_due_stamps(
         &mut self,
         now_ms: u64,

@@ -43,12 +43,12 @@ struct Node {
     boot: u64,
     /// When the node started. Its monotonic clock counts from here.
     started_ms: u64,
-    /// Offset of its wall clock.
+    /// Offset of the node's wall clock, in milliseconds.
     skew_ms: u64,
     stamps: BTreeMap<ServiceKey, Stamp>,
     /// True if the disk was lost.
     wiped: bool,
-    /// Saved records of its previous run, until they are restored or discarded.
+    /// Saved records of the node's previous run, until they are restored or discarded.
     last_known: Option<Batch>,
 }
 
@@ -91,7 +91,7 @@ struct DistroSimulation {
     /// The state of a service that each node showed at the last check.
     looked: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
     services: Vec<ServiceKey>,
-    /// Maximum number of clients at a time. If it is small, nodes are often without any.
+    /// Maximum number of clients at a time. With a small value, nodes often have no clients.
     clients_max: usize,
     /// True if nodes persist their records.
     keeps: bool,
@@ -194,7 +194,7 @@ impl DistroSimulation {
         }
         self.assert_nodes_agree();
         self.assert_current_stamps_are_highest();
-        // A change may be in flight at any moment, but none takes a second.
+        // A change may be in flight at any moment, but is delivered in less than a second.
         let end = self.now_ms + 1_000;
         while !self.replicas_match_origins() {
             assert!(
@@ -661,8 +661,8 @@ impl DistroSimulation {
                 to: Some((id, _)), ..
             } => (*id, *id),
             ClientTransport::Connected { .. } => return,
-            // Of two operations on nodes that have not exchanged messages in between, either may win. A client that
-            // waits for a second gets the higher stamp.
+            // The order of two operations on different nodes is undefined until the nodes exchange messages.
+            // Waiting one second gives the later operation the higher stamp.
             ClientTransport::Beats { next_ms } if *next_ms > now + 4_000 => return,
             ClientTransport::Beats { .. } => match self.pick_available_node() {
                 Some(id) => (id, self.responsible_node(id, &service)),
@@ -701,7 +701,8 @@ impl DistroSimulation {
         }
     }
 
-    /// No node may show a deregistered instance if it can have received the deregistration.
+    /// Asserts that a node no longer lists a deregistered instance once the deregistration has had time to
+    /// reach it.
     fn assert_no_deregistered_instance_returns(&self) {
         const PROPAGATION_MS: u64 = 8_000;
         let gone = self.clients.iter().filter(|client| {

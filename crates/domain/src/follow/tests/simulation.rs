@@ -34,7 +34,7 @@ struct Application {
     /// The side on which the application runs.
     side: Option<Side>,
     version: u32,
-    /// The values that operators last set.
+    /// The weight that an operator last set.
     weight: f64,
     is_offline: bool,
     /// Whether the values that operators last set have reached both sides.
@@ -182,8 +182,8 @@ impl MigrationSimulation {
             Side::Theirs => self.nacos.visible_instance(&one.endpoint),
             Side::Ours => self.cluster.visible_instance(&one.endpoint),
         };
-        // The sync worker cannot distinguish this from an expiring edit; docs/guides/sync-behavior.md documents the
-        // limitation.
+        // The sync worker cannot distinguish this edit from an expiring edit; docs/guides/sync-behavior.md
+        // documents the limitation.
         let is_unclear = side == Side::Theirs && self.nacos.is_edit_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
@@ -215,7 +215,8 @@ impl MigrationSimulation {
         }
     }
 
-    /// Applies a random event to an application, if any. No event occurs until the last edit has reached both sides.
+    /// Applies at most one random event to an application. No event occurs until the last edit has reached
+    /// both sides.
     fn apply_random_event(&mut self, number: usize) {
         let now_ms = self.nacos.now_ms;
         let one = &self.applications[number];

@@ -32,7 +32,7 @@ pub(in crate::naming) struct DnsIndex {
 /// A DNS name. It exists while it has services or child names.
 #[derive(Debug, Default)]
 struct DnsNameNode {
-    /// Number of services with a longer name that ends in this one.
+    /// Number of services whose DNS names are subdomains of this name.
     below: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,

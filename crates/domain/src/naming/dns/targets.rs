@@ -17,7 +17,7 @@ use super::super::view::View;
 /// A snapshot of a service for DNS queries.
 #[derive(Debug)]
 pub struct DnsService {
-    /// The service.
+    /// Key of the service.
     pub key: ServiceKey,
     /// Computed lazily by the first reader after the registry is unlocked, because it takes milliseconds for a large
     /// service.
@@ -140,7 +140,8 @@ impl RingItem for SrvTarget {
 /// Returns all indexes of a list in [`Targets`], starting with those that this client gets if the response is
 /// truncated.
 pub fn ring_indexes_for_client(asker: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
-    // Use a different seed than any item, so that an instance does not always resolve to itself.
+    // Use a seed that no ring item uses, so that a client that is also an instance does not always get its
+    // own address.
     let place = hash(asker, u64::MAX);
     let start = ring.partition_point(|item| item.ring_position() < place);
     (start..ring.len()).chain(0..start)

@@ -20,7 +20,7 @@ pub(in crate::naming) struct ServiceIndex {
     /// Approximate memory of the instances of all services, including those that readers do not see.
     pub(in crate::naming) entry_bytes: usize,
     count: usize,
-    /// The same services by DNS name; `None` if this node does not serve DNS.
+    /// The listed services by DNS name; `None` if this node does not serve DNS.
     pub(in crate::naming) dns: Option<Box<DnsIndex>>,
 }
 
@@ -148,7 +148,8 @@ impl Registry {
             .unwrap_or_default()
     }
 
-    /// Number of connections of this node that have registered instances, and number of these instances.
+    /// Returns the number of local connections that have registered instances, and the total number of their
+    /// instances.
     pub fn connection_counts(&self) -> (usize, usize) {
         let kept = self.connections.values().map(BTreeSet::len).sum();
         let connections = self.connections.len();

@@ -22,8 +22,9 @@ impl Registry {
         Some(self.services.get(service)?.snapshot())
     }
 
-    /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the service is
-    /// unknown. The view is unchanged as long as the first is unchanged. The second may advance without a change.
+    /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the
+    /// service is unknown. The view changes only together with the first stamp. The current stamp may advance
+    /// without a change.
     pub fn service_stamps(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
         let service = self.services.get(service)?;
         Some((service.content, service.stamp))
@@ -140,7 +141,8 @@ impl Registry {
         })
     }
 
-    /// The kind of a listed service, or that of its last instance if it has none left. `None` for any other service.
+    /// Returns whether a listed service is ephemeral or persistent; an empty service has the kind of its last
+    /// instance. `None` for any other service.
     pub fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.service_kind(service)
             .or_else(|| self.services.get(service).and_then(|service| service.was))

@@ -142,7 +142,7 @@ pub(in crate::naming) struct ViewUpdater<'a> {
     pub(in crate::naming) listed: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
     pub(in crate::naming) clock: &'a mut StampClock,
-    /// `None` if there are no peers to notify.
+    /// Services whose new stamps must be sent to peers; `None` if there are no peers.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
 

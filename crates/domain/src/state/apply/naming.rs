@@ -65,8 +65,8 @@ impl RowCache {
         }
         for row in tables.scan(table, prefix) {
             let place = (table, row?.0.to_vec());
-            // A key that is in the tables and in `self` was removed by the log entries being applied: existing keys
-            // were found above.
+            // A cached key at this point is a pending deletion, because cached keys that still exist were
+            // handled above.
             if !self.0.contains_key(&place) {
                 return Ok(true);
             }

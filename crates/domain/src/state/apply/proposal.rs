@@ -212,8 +212,8 @@ impl State {
             proposal.phase == ProposalStatus::Open,
         );
         let has_texts = !configs.is_empty();
-        // Later proposals are based on these configs. Revising the contents requires only read permission, so it must
-        // not affect them.
+        // Save the scheduled changes, on which later proposals are based. A revision requires only read
+        // permission, so it must not affect those proposals.
         let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
@@ -325,9 +325,10 @@ impl State {
         self.write_proposal(pending, &proposal)
     }
 
-    /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the same
-    /// configs onto its contents, so they can be published if it was published, and are outdated otherwise. A proposal
-    /// that was written before this one existed does not fail with it.
+    /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the
+    /// same configs onto its contents, so they can be published if it was published, and are outdated
+    /// otherwise. If `earlier` was not published, proposals last revised before it was opened are left
+    /// unchanged.
     fn rebase_later_proposals(
         &mut self,
         pending: &mut PendingChanges,
@@ -560,7 +561,7 @@ fn apply_proposal_edit(
             proposal.check_open_revision(Some(revision))?;
             proposal.close(who);
         }
-        // The proposal is still open.
+        // The contents of an open proposal cannot be dropped.
         Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
         // These edits are handled by the caller.
         Edit::Open { .. }

@@ -8,8 +8,9 @@ use crate::state::audit::{Record, limit_name, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
 use crate::state::rows::{follow, naming, resource};
 
-/// Returns the audit target of a command if only the state can name it: a webhook or limit that is removed, or the
-/// synced registry. Must be called before the command is executed, because a removed object has no name afterwards.
+/// Looks up the audit target in the state if the command does not contain it: a webhook or limit that is
+/// removed, or the synced registry. Must be called before the command is executed, because a removed object
+/// has no name afterwards.
 pub(super) fn audit_target(
     pending: &mut PendingChanges,
     command: &Command,

@@ -5,8 +5,8 @@ use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
 use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_sole_voter, rows};
 
-/// A key below which the history days table has no rows. Without it, each trim would scan the tombstones of all earlier
-/// trims.
+/// The key at which the next trim starts scanning the history days table. Without this cursor, each trim
+/// would scan the tombstones of all earlier trims.
 #[derive(Debug, Default)]
 pub(in crate::state) struct TrimCursor(Vec<u8>);
 
@@ -41,8 +41,9 @@ impl State {
         removed.or_else(|fault| self.stop_trim_on_corruption(fault))
     }
 
-    /// The sole voter stops a trim at a damaged table, because it would otherwise fail on this entry at every start. A
-    /// member of a larger cluster must remove the same rows as its peers, and can be repaired from them.
+    /// In a single-voter cluster, stops a trim at a corrupt table, because the node would otherwise fail on
+    /// this entry at every start. A member of a larger cluster must remove the same rows as its peers, and
+    /// can be repaired from them.
     fn stop_trim_on_corruption(&self, fault: ApplyError) -> Result<Outcome, ApplyError> {
         if is_sole_voter(self.membership.as_ref())
             && matches!(fault, ApplyError::Storage(_))

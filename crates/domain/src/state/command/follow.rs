@@ -144,7 +144,7 @@ fn sync_entry_to_wire((about, note): &(SyncKey, Option<SyncRecord>)) -> wire::Fo
 }
 
 fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncRecord>), CommandError> {
-    let missing = CommandError::Malformed("a sync record has no subject");
+    let missing = CommandError::Malformed("the sync record key is missing");
     let about = match note.about.ok_or(missing)? {
         About::Config(key) => SyncKey::Config(key_from_wire(Some(key))?),
         About::Persistent(place) => {
@@ -208,7 +208,7 @@ fn synced_instance_from_wire(
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
     let place = copy
         .place
-        .ok_or(CommandError::Malformed("an instance copy has no location"))?;
+        .ok_or(CommandError::Malformed("the key of a synced instance is missing"))?;
     let (service, endpoint) = instance_key_from_wire(place)?;
     let copy = copy.instance.map(|instance| instance_from_wire(Some(instance)));
     Ok((service, endpoint, copy.transpose()?))

@@ -36,11 +36,11 @@ pub(super) fn from_wire(change: wire::EarlierChange) -> Result<ImportedChange, C
         "I" => Operation::Insert,
         "U" => Operation::Update,
         "D" => Operation::Delete,
-        _ => return Err(CommandError::Malformed("unknown type of earlier change")),
+        _ => return Err(CommandError::Malformed("unknown operation in imported history")),
     };
     if std::str::from_utf8(&change.content).is_err() {
         return Err(CommandError::Malformed(
-            "the content of an earlier change is not valid UTF-8",
+            "the content of an imported history entry is not valid UTF-8",
         ));
     }
     Ok(ImportedChange {

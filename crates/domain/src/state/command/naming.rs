@@ -40,7 +40,7 @@ pub enum NamingCommand {
     Health(Vec<(ServiceKey, Endpoint, bool)>),
     /// Creates a service.
     ServiceCreate {
-        /// The service.
+        /// Key of the service to create.
         service: ServiceKey,
         /// Settings of the service.
         set: ServiceMetadata,
@@ -48,7 +48,7 @@ pub enum NamingCommand {
     /// Changes the settings of a service. If it already has settings, the kind of its instances (ephemeral or
     /// persistent) is kept.
     ServicePut {
-        /// The service.
+        /// Key of the service to update.
         service: ServiceKey,
         /// Settings of the service.
         set: ServiceMetadata,
@@ -326,7 +326,7 @@ pub(super) fn service_key_to_wire(service: &ServiceKey) -> wire::ServiceKey {
 }
 
 pub(super) fn service_key_from_wire(key: Option<wire::ServiceKey>) -> Result<ServiceKey, CommandError> {
-    let key = key.ok_or(CommandError::Malformed("a service is missing"))?;
+    let key = key.ok_or(CommandError::Malformed("the service key is missing"))?;
     let key = ServiceKey::new(&NamespaceId::new(&key.namespace), &key.group, &key.name);
     if key.is_storable() && key.as_bytes().len() <= KEY_BYTES_MAX {
         Ok(key)
@@ -344,7 +344,7 @@ pub(super) fn endpoint_to_wire(endpoint: &Endpoint) -> wire::Endpoint {
 }
 
 pub(super) fn endpoint_from_wire(endpoint: Option<wire::Endpoint>) -> Result<Endpoint, CommandError> {
-    let endpoint = endpoint.ok_or(CommandError::Malformed("an endpoint is missing"))?;
+    let endpoint = endpoint.ok_or(CommandError::Malformed("the instance endpoint is missing"))?;
     Ok(Endpoint {
         ip: check_key_part(&endpoint.ip)?.into(),
         port: port_from_wire(endpoint.port)?,
@@ -421,7 +421,7 @@ pub(in crate::state) fn service_to_wire(set: &ServiceMetadata) -> wire::ServiceS
 pub(in crate::state) fn service_from_wire(
     settings: Option<wire::ServiceSettings>,
 ) -> Result<ServiceMetadata, CommandError> {
-    let settings = settings.ok_or(CommandError::Malformed("the settings are missing"))?;
+    let settings = settings.ok_or(CommandError::Malformed("the service settings are missing"))?;
     if !settings.protect_threshold.is_finite() {
         return Err(CommandError::Malformed("invalid protection threshold"));
     }
@@ -446,7 +446,7 @@ pub(in crate::state) fn cluster_to_wire(set: &ClusterMetadata) -> wire::ClusterS
 pub(in crate::state) fn cluster_from_wire(
     settings: Option<wire::ClusterSettings>,
 ) -> Result<ClusterMetadata, CommandError> {
-    let settings = settings.ok_or(CommandError::Malformed("the settings are missing"))?;
+    let settings = settings.ok_or(CommandError::Malformed("the cluster settings are missing"))?;
     Ok(ClusterMetadata {
         check_port: port_from_wire(settings.check_port)?,
         use_instance_port: settings.use_instance_port,

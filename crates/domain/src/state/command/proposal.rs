@@ -10,7 +10,7 @@ use crate::proposal::{Edit, ProposedChange};
 /// A change to a proposal, with its contents.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProposalEdit {
-    /// The change.
+    /// The operation on the proposal.
     pub edit: Edit,
     /// The proposed config changes; empty to keep the current ones.
     pub steps: Vec<Step>,
@@ -19,7 +19,7 @@ pub struct ProposalEdit {
 }
 
 impl From<Edit> for ProposalEdit {
-    /// Creates a change without contents.
+    /// Creates an edit that carries no proposed content.
     fn from(edit: Edit) -> ProposalEdit {
         ProposalEdit {
             edit,
@@ -81,7 +81,7 @@ impl ProposalEdit {
 
 pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
     wire::ProposalEdit {
-        // Cannot fail for strings and numbers.
+        // Serialization cannot fail, because the value contains only strings and numbers.
         edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
         changes: Some(batch::to_wire(&edit.steps)),
         resource: edit.resource.as_deref().map(resource::to_wire),

@@ -489,7 +489,7 @@ fn invalid_naming_values_are_malformed() {
     }
 }
 
-/// Servers that did not support this kind of rule also wrote such commands, and rejected them during apply.
+/// Older servers proposed `tagv2` gray rules without supporting them, and rejected them during apply.
 #[test]
 fn nacos_3_2_rules_are_unknown_in_old_log() {
     let variant = VersionSelector::Gray {

@@ -33,7 +33,7 @@ impl Reader {
         self.check_not_reloading(found)
     }
 
-    /// A proposal by its number.
+    /// Returns the proposal with this ID.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -206,7 +206,7 @@ impl Reader {
             text.is_outdated = self.is_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
-                    // Only the attributes may have changed.
+                    // The content may still equal the base if only the attributes have changed.
                     Some(live) => Some(live.content).filter(|_| text.is_outdated),
                     None => self.history_content(step.key(), md5)?,
                 };
@@ -358,7 +358,7 @@ impl Reader {
         if shown.proposal.schedule.is_some() && !shown.is_approved {
             let (given, needed) = (shown.given, shown.needed);
             warnings.push(format!(
-                "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it has all by then"
+                "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it is fully approved by then"
             ));
         }
         Ok(warnings)
@@ -419,7 +419,7 @@ impl Reader {
     }
 }
 
-/// Returns the publish in a step; `None` for a removal.
+/// Returns the publish request of a batch step; `None` for a removal.
 fn step_publish_request(step: &Step) -> Option<&Publish> {
     match &step.change {
         StepChange::Publish(publish) => Some(publish),

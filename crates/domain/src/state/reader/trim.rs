@@ -31,7 +31,8 @@ impl Reader {
         self.check_not_reloading(day.map(|(day, _)| day_end_ms(day)))
     }
 
-    /// Returns the earliest written row of the first day that has not expired by `before_ms`.
+    /// Finds the first day that has not expired by `before_ms`, and returns its first history row in write
+    /// order.
     ///
     /// # Errors
     /// See [`ReadError`].

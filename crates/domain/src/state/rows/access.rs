@@ -141,9 +141,9 @@ pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     Ok(row.encode_to_vec().into())
 }
 
-/// The change that creates the stored item.
+/// Decodes a stored row into the directory change that recreates it.
 pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<DirectoryChange, RowError> {
-    let malformed = || row_error("access")("the key is malformed");
+    let malformed = || row_error("access")("malformed row key");
     let key = std::str::from_utf8(key).map_err(row_error("access"))?;
     let mut parts = key.split('\0').map(Arc::<str>::from);
     let mut part = || parts.next().ok_or_else(malformed);
@@ -196,7 +196,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
                 AUTH_REQUIRED_KEY => DirectoryChange::LoginsRequired(true),
                 _ => {
                     return Err(row_error("access settings")(
-                        "this version does not support the setting",
+                        "unknown authentication setting",
                     ));
                 }
             }

@@ -33,7 +33,7 @@ pub(in crate::state) fn encode_head(head: AuditRowRange) -> Bytes {
 pub(in crate::state) fn read_head(row: Bytes) -> Result<AuditRowRange, RowError> {
     let row = wire::AuditHead::decode(row).map_err(row_error("audit head"))?;
     if row.oldest > row.next {
-        return Err(row_error("audit head")("the range is reversed"));
+        return Err(row_error("audit head")("the row range ends before it starts"));
     }
     Ok(AuditRowRange {
         oldest: row.oldest,

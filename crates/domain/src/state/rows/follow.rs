@@ -37,7 +37,7 @@ pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, SyncProgressJ
     let row = wire::FollowTaskRow::decode(row).map_err(row_error(TASK_TABLE_NAME))?;
     let task = row
         .task
-        .ok_or_else(|| row_error(TASK_TABLE_NAME)("the row is empty"))?;
+        .ok_or_else(|| row_error(TASK_TABLE_NAME)("the sync task is missing"))?;
     let task = task_from_wire(task).map_err(row_error(TASK_TABLE_NAME))?;
     Ok((task, row.report.into()))
 }
@@ -79,7 +79,7 @@ pub(in crate::state) fn sync_record_key(about: &SyncKey) -> Vec<u8> {
 }
 
 pub(in crate::state) fn read_sync_record_key(key: &[u8]) -> Result<SyncKey, RowError> {
-    let malformed = || row_error(RECORDS_TABLE_NAME)("the key is malformed");
+    let malformed = || row_error(RECORDS_TABLE_NAME)("malformed row key");
     let (kind, rest) = key.split_first().ok_or_else(malformed)?;
     let place = |rest| -> Result<(ServiceKey, Endpoint), RowError> { super::naming::read_instance_key(rest) };
     Ok(match *kind {
@@ -111,7 +111,7 @@ pub(in crate::state) fn read_sync_record(row: Bytes) -> Result<SyncRecord, RowEr
     sync_record_from_wire(row.memory.unwrap_or_default()).map_err(row_error(RECORDS_TABLE_NAME))
 }
 
-/// Key of the only row of the task.
+/// Key of the single row that stores the sync task.
 pub(in crate::state) fn task_key() -> Vec<u8> {
     SINGLETON_KEY.to_vec()
 }

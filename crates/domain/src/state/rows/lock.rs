@@ -14,7 +14,7 @@ pub(in crate::state) fn key(key: &LockKey) -> Vec<u8> {
 }
 
 pub(in crate::state) fn read_key(key: &[u8]) -> Result<LockKey, RowError> {
-    let malformed = || row_error("locks")("the key is malformed");
+    let malformed = || row_error("locks")("malformed row key");
     let text = std::str::from_utf8(key).map_err(row_error("locks"))?;
     let (kind, name) = text.split_once('\0').ok_or_else(malformed)?;
     Ok(LockKey {

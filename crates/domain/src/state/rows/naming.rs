@@ -49,7 +49,7 @@ pub(in crate::state) fn endpoint_key(service: &ServiceKey, endpoint: &Endpoint) 
 }
 
 pub(in crate::state) fn read_service_key(key: &[u8]) -> Result<ServiceKey, RowError> {
-    ServiceKey::from_bytes(key).ok_or_else(|| row_error(SERVICES_TABLE_NAME)("the key is malformed"))
+    ServiceKey::from_bytes(key).ok_or_else(|| row_error(SERVICES_TABLE_NAME)("malformed row key"))
 }
 
 pub(in crate::state) fn read_cluster_key(key: &[u8]) -> Result<(ServiceKey, &str), RowError> {
@@ -67,7 +67,7 @@ pub(in crate::state) fn read_override_key(key: &[u8]) -> Result<(ServiceKey, End
 }
 
 fn read_endpoint_key(key: &[u8], table: &'static str) -> Result<(ServiceKey, Endpoint), RowError> {
-    let malformed = || row_error(table)("the key is malformed");
+    let malformed = || row_error(table)("malformed row key");
     let (service, endpoint) = split_service_key(key, table)?;
     let zero = endpoint
         .iter()
@@ -87,7 +87,7 @@ fn read_endpoint_key(key: &[u8], table: &'static str) -> Result<(ServiceKey, End
 
 /// Splits a key into the service and the rest. The first zero byte ends the namespace, the second one the service.
 fn split_service_key<'a>(key: &'a [u8], table: &'static str) -> Result<(ServiceKey, &'a [u8]), RowError> {
-    let malformed = || row_error(table)("the key is malformed");
+    let malformed = || row_error(table)("malformed row key");
     let mut zeros = key.iter().enumerate().filter(|(_, byte)| **byte == 0);
     let (end, _) = zeros.nth(1).ok_or_else(malformed)?;
     let (service, rest) = key.split_at(end);

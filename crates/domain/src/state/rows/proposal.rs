@@ -26,7 +26,7 @@ pub(in crate::state) fn key(id: u64) -> Vec<u8> {
 }
 
 pub(in crate::state) fn encode_proposal(proposal: &Proposal) -> Bytes {
-    // Cannot fail for strings and numbers.
+    // Serialization cannot fail, because the value contains only strings and numbers.
     serde_json::to_vec(proposal).unwrap_or_default().into()
 }
 
@@ -73,7 +73,7 @@ pub(in crate::state) fn read_credential_index(row: Bytes) -> u64 {
     <[u8; 8]>::try_from(&*row).map_or(u64::MAX, u64::from_be_bytes)
 }
 
-/// Returns the row for a restored cluster, in which no proposal is published automatically.
+/// Cancels the schedule in a proposal row, so that a restored cluster publishes nothing automatically.
 pub(in crate::state) fn cancel_schedule_for_restore(row: &Bytes) -> Bytes {
     match read_proposal(row.clone()) {
         Ok(mut stored) if stored.schedule.is_some() => {

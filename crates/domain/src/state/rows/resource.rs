@@ -18,7 +18,7 @@ pub(in crate::state) fn key(key: &Key) -> Vec<u8> {
 }
 
 pub(in crate::state) fn read_key(key: &[u8]) -> Result<Key, RowError> {
-    let malformed = || row_error("resources")("the key is malformed");
+    let malformed = || row_error("resources")("malformed row key");
     let text = std::str::from_utf8(key).map_err(row_error("resources"))?;
     let (kind, rest) = text.split_once('\0').ok_or_else(malformed)?;
     let (namespace, name) = rest.split_once('\0').ok_or_else(malformed)?;

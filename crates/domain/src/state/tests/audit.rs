@@ -133,7 +133,7 @@ fn instance_audit_row_describes_change() {
     assert_eq!(target(2, enable(false, None)), "");
 }
 
-/// Only the state knows the targets of these commands.
+/// These commands do not contain their audit targets, which must be looked up in the state.
 #[test]
 fn rows_name_webhooks_and_synced_registry() {
     let (mut node, mut log) = Node::with_session();

@@ -42,7 +42,8 @@ fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     (node, log)
 }
 
-/// Flips a bit in the middle of the heads. Some of their keys are stored in full and start with the table ID.
+/// Flips a bit in the middle of the history heads table. Some of its keys are stored in full and start with
+/// the table ID.
 fn damage_heads(node: &Node) {
     let any = key("x");
     let start = [

@@ -49,7 +49,7 @@ fn repeated_operation_returns_outcome_without_reapplying() {
         first
     );
     assert_eq!(content(&node), b"two");
-    // The same applies after a restart.
+    // The operation is still deduplicated after a restart.
     let mut node = node.restart(&log);
     assert_eq!(
         apply(
@@ -118,7 +118,7 @@ fn late_operations_of_closed_session_are_never_applied() {
         ),
         Outcome::Unknown
     );
-    // A late or repeated open changes nothing either: the old session stays closed, the new one open.
+    // A late or repeated `OpenSession` changes nothing: the old session stays closed, the new one open.
     assert_eq!(
         apply(
             &mut node,

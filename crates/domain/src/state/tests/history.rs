@@ -272,7 +272,7 @@ fn new_config_imports_history_from_another_registry() {
     };
     let import = |content: &str, now_ms| {
         Command::ConfigPut(Box::new(Publish {
-            // The source registry is missing a change between these two.
+            // The source registry is missing a change between these two imported rows.
             earlier: vec![
                 earlier(Operation::Insert, "one", 5, "ann"),
                 earlier(Operation::Update, "two", 6, "bob"),
@@ -379,7 +379,7 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
         .expect("committed");
     node.state_mut().reload().expect("loads");
 
-    // The content of the first row was in the second.
+    // The content of the first row was stored in the discarded second row.
     let left = node.reader().history(&key("d"), page(1, 9)).expect("reads").items;
     assert_eq!(
         left.iter().map(|row| &row.content[..]).collect::<Vec<_>>(),

@@ -81,7 +81,7 @@ fn commands_succeed_at_limit_and_are_rejected_beyond() {
 pub(super) enum ExpectedOutcome {
     /// The config is published.
     Stored,
-    /// Exactly this outcome.
+    /// The command must have exactly this outcome.
     Is(Outcome),
 }
 

@@ -48,7 +48,7 @@ enum MappingKey<'a> {
     Text(&'a [char]),
     /// A number, a boolean, a timestamp or null.
     Other(&'a [char]),
-    /// Escapes are compared as they are written.
+    /// A key with escape sequences, which are compared without decoding.
     Escaped(Style, &'a [char]),
 }
 
@@ -364,7 +364,8 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// Consumes an anchor and a tag, in any order. Returns whether there was either, and whether there was a tag.
+    /// Consumes an anchor and a tag, in any order. Returns whether the node has an anchor or a tag, and
+    /// whether it has a tag.
     fn parse_node_properties(&mut self) -> Result<(bool, bool)> {
         let (mut has_anchor, mut has_tag) = (false, false);
         loop {

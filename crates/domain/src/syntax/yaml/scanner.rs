@@ -40,7 +40,7 @@ pub(super) enum Token {
     Version(u32),
     /// `%TAG`, with the handle.
     TagHandle(Span),
-    /// Another directive.
+    /// A directive other than `%YAML` and `%TAG`.
     Directive,
     DocumentStart,
     DocumentEnd,
@@ -349,7 +349,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Starts a block at this column, unless the current block is already there.
+    /// Starts a block at this column, unless the current block already has this indentation.
     fn push_indent(&mut self, column: isize) -> bool {
         let is_deeper = self.indent < column;
         if is_deeper {

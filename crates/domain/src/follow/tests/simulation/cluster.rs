@@ -90,7 +90,7 @@ impl Cluster {
         let gone = plan.gone.into_iter().map(|(at, effect)| ((None, at), effect));
         let removed = plan.removed.into_iter();
         let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
-        // Other services have a thousand instances.
+        // Assume that other services have 1,000 instances, which count towards the removal limits.
         let judged = self
             .removals
             .decide_removals(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
