@@ -1,8 +1,8 @@
 //! Counts open connections per client address.
 //!
-//! A single application that leaks connections can exhaust a port's connection limit. Above the limit, a port therefore
-//! accepts 10% more connections from addresses that have few. Below the limit no connection is rejected, because a
-//! whole fleet may be behind one address.
+//! A single application that leaks connections can exhaust a port's connection limit. Above the limit, a port
+//! therefore accepts 10% more connections from addresses with few connections. Below the limit no connection
+//! is rejected, because a whole fleet may be behind one address.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -16,14 +16,14 @@ pub fn replace(
 ) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push("~");
-    // A leftover file may be a link, or have other permissions.
+    // A leftover temporary file is not reused: it may be a link, or have different permissions.
     match fs::remove_file(&temporary) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
         _ => {}
     }
     let mut file = options.write(true).create_new(true).open(&temporary)?;
     let replaced = write(&mut file).and_then(|()| fs::rename(&temporary, path));
-    // If this fails too, the next attempt removes the file.
+    // If the temporary file cannot be removed now, the next attempt removes it.
     replaced.inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 

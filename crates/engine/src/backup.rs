@@ -64,8 +64,8 @@ pub struct BackupItemCounts {
     pub instances: u64,
     /// Users.
     pub users: u64,
-    /// Rows that contain a secret. The manifest is not reliable for this: version 0.3 left some in backups without
-    /// users.
+    /// Number of rows that contain a secret. The manifest cannot be trusted here: version 0.3 left secrets in
+    /// backups created without users.
     #[serde(skip)]
     pub secrets: u64,
 }
@@ -192,7 +192,7 @@ impl Backup {
         Ok(storage::backup::check_restore_target(dir, &self.file)?)
     }
 
-    /// Restores the backup into a new data directory, for the only node of a new cluster.
+    /// Restores the backup into a new data directory, as a new single-node cluster.
     ///
     /// # Errors
     /// The directory is not empty, the backup is corrupt, or the disk is full.

@@ -114,8 +114,8 @@ impl Capacity {
         self.connections_max().min(self.connections_by_files)
     }
 
-    /// Memory budget for the instances of all nodes. Above it, a node still accepts up to [`OWN_RECORDS_MIN`] records
-    /// of its own.
+    /// Memory budget for the instances of all nodes. When it is exceeded, a node still accepts up to
+    /// [`OWN_RECORDS_MIN`] records of its own.
     pub fn registry_bytes_max(&self) -> usize {
         self.budget_bytes(REGISTRY_PERCENT)
     }

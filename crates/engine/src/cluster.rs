@@ -4,8 +4,8 @@
 //!                      this node                                   another node
 //!   consensus --send--> Transport -> Peer -> Lane (queue, task) ==== HTTP/2 ====> listener
 //!                          ^                  control, log, bulk                      |
-//!                          | called, guests                                        PeerServer -> InboundConnection
-//!                       PeerService <-- messages, calls, sightings -------------------+
+//!                          | inbound peers                                          PeerServer -> InboundConnection
+//!                       PeerService <-- messages, calls, peer events -----------------+
 //! ```
 //!
 //! - [`PeerServer`]: the server side. It parses no request on a connection until the caller has proved that it has the

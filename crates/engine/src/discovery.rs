@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!   http, grpc ──▶ service::naming ──writes, queries──▶ Discovery ◀──── links to peers (replication, forwarded writes)
-//!                                                          │ one mutex: registry, replication, cache of answers
+//!                                                          │ one mutex: registry, replication, response cache
 //!                                                          ├─ every 100 ms: timers and messages to peers that are due
 //!                                                          └─ events ──▶ push
 //! ```

@@ -16,14 +16,14 @@ pub enum Error {
     Missing {
         /// Name of the parameter in the request.
         name: &'static str,
-        /// Type of the parameter as the Java server names it in its response. Empty for a field of a form object, for
+        /// Type of the parameter as Nacos names it in its response. Empty for a field of a form object, for
         /// which the response has a different message.
         kind: &'static str,
     },
     /// A parameter cannot be converted to its type.
     #[error("{text:?} is not a valid {kind}")]
     Unreadable {
-        /// The type as the Java server names it.
+        /// Name of the expected type, as Nacos reports it.
         kind: &'static str,
         /// The value that was supplied.
         text: String,
@@ -77,7 +77,7 @@ pub enum Error {
     Naming {
         /// The reason why the naming request was rejected.
         refusal: NamingRejection,
-        /// The error message, as the Java server words it.
+        /// The error message, worded as in Nacos.
         text: String,
     },
     /// An AI registry request was rejected.
@@ -148,7 +148,7 @@ pub enum AiRejection {
     AgentVersionExists,
     /// A resource with this name already exists.
     Exists,
-    /// No endpoint of the client is known. The client then registers all its endpoints again.
+    /// No endpoints are registered for this client. The client then registers all its endpoints again.
     NoClient,
 }
 

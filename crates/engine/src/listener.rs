@@ -61,7 +61,8 @@ use crate::open_files::{OpenFile, OpenFiles, Protocol};
 use crate::shutdown::Shutdown;
 use crate::tls::Tls;
 
-/// Limits of the listener. The table in the module documentation says what happens at each.
+/// Limits of the listener. The table in the module documentation says what happens when each limit is
+/// reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Maximum number of connections.
@@ -74,7 +75,7 @@ pub struct Limits {
     pub first_request_within: Duration,
     /// How long a connection with requests may stay open without registering, unless a request is being handled.
     pub registered_within: Duration,
-    /// Authentication timeout on a reserved connection.
+    /// Authentication timeout on a connection that uses a slot reserved for peers.
     pub proof_within: Duration,
     /// Maximum number of concurrent streams per connection, and of tasks that handle them.
     pub streams_max: u32,
@@ -104,7 +105,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Number of connections outside the reserve for peers.
+    /// Number of connection slots, excluding the slots reserved for peers.
     fn regular_slot_count(&self) -> usize {
         with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
     }
@@ -157,7 +158,7 @@ impl ConnectionHandler for Unimplemented {
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address} (gRPC port): {}", bind_error_hint(.source))]
 pub struct BindError {
-    /// The address.
+    /// The address that could not be bound.
     pub address: SocketAddr,
     /// The OS error.
     #[source]
@@ -392,8 +393,8 @@ impl Server {
         }
     }
 
-    /// Accepts connections, and paces a connection storm to the speed of the node. Accepting is cheap, so the OS
-    /// backlog is kept empty. Handshakes are expensive, so the task yields after every few.
+    /// Accepts connections, and paces a connection storm to the speed of the node. Accepting is cheap, so the
+    /// OS backlog is kept empty. Handshakes are expensive, so the task yields after every few handshakes.
     async fn accept(self: Arc<Server>, tcp: TcpListener) {
         let accepting = async {
             let mut arrivals = HandshakeQueue::new();
@@ -527,7 +528,7 @@ impl Server {
         }));
     }
 
-    /// Number of connections outside the reserve.
+    /// Number of open connections, excluding connections in slots reserved for peers.
     fn regular_connection_count(&self) -> usize {
         self.limits.regular_slot_count() - self.slots.available_permits()
     }
@@ -605,7 +606,7 @@ impl Server {
         self.log_violation(remote, "was rejected", &reason);
     }
 
-    /// Logs a violation once per minute for each address.
+    /// Logs a rejected or failed connection, at most once per minute for each address.
     fn log_violation(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
         if let Some(silent) = self.nonsense.record(remote.ip(), clock::now()) {
             warn!(%remote, silent, "gRPC connection {what}: {why}");
@@ -658,8 +659,8 @@ impl OpenConnectionGuard {
     fn new(server: Arc<Server>, line: Arc<ConnectionHandle>) -> OpenConnectionGuard {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
         server.connections().insert(line.id, line.clone());
-        // IMPORTANT: checked after the connection was added to the list, because a shutdown that began earlier did not
-        // notify it.
+        // IMPORTANT: the stop signals are checked after the connection was added to the list, because a
+        // shutdown that began earlier did not notify it.
         if server.clients.has_begun() {
             line.send_command(ConnectionCommand::ClientsGo);
         }

@@ -60,14 +60,14 @@ pub enum LocalCommand {
     Users,
     /// Assign a role to a user.
     Bind {
-        /// The role.
+        /// Name of the role.
         role: String,
-        /// The user.
+        /// Name of the user.
         user: String,
     },
     /// Remove a role from a user, or delete the role.
     Unbind {
-        /// The role.
+        /// Name of the role.
         role: String,
         /// The user; `None` to delete the role with its permissions.
         user: Option<String>,
@@ -76,16 +76,16 @@ pub enum LocalCommand {
     Roles,
     /// Grant a permission to a role.
     Grant {
-        /// The role.
+        /// Name of the role.
         role: String,
         /// The resource, as `namespace:group:type/name`.
         resource: String,
-        /// `r`, `w` or `rw`.
+        /// The granted actions: `r`, `w` or `rw`.
         actions: String,
     },
     /// Revoke a permission.
     Revoke {
-        /// The role.
+        /// Name of the role.
         role: String,
         /// The resource exactly as it was granted.
         resource: String,
@@ -127,7 +127,7 @@ pub enum LocalResponse {
     Refused(String),
 }
 
-/// Locks the two files for one command. Returns `None` while another command is using them.
+/// Locks the request and response files for one command. Returns `None` while another command is using them.
 ///
 /// # Errors
 /// The directory cannot be opened or locked.

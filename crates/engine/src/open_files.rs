@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// below twice this number, half of the limit is reserved.
 const RESERVED_FILE_DESCRIPTORS: usize = 1_024;
 
-/// Maximum number of connections reserved for each protocol, and the divisor that gives this quota from the total.
+/// Maximum number of connections reserved for each protocol. The divisor below derives this quota from the
+/// total.
 const PROTOCOL_RESERVE_MAX: usize = 1_024;
 const PROTOCOL_RESERVE_DIVISOR: usize = 8;
 
@@ -61,7 +62,7 @@ impl OpenFiles {
         })
     }
 
-    /// Maximum number of connections of one protocol, while the other has few.
+    /// Maximum number of connections of one protocol, if the other protocol stays within its reserved quota.
     pub fn connections_per_protocol_max(&self) -> usize {
         let all = self.connections_max();
         all - (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX)

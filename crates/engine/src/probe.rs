@@ -1,10 +1,10 @@
 //! Health checks of persistent instances (nacos-protocol.md, "Services over HTTP").
 //!
 //! ```text
-//!   applier ──what the replicated state says──▶ ProbeSchedule (a value: what is due, what was found)
-//!                                                │ due              ▲ found
+//!   applier ─────replicated state changes─────▶ ProbeSchedule (due times and results)
+//!                                                │ due              ▲ result
 //!                                                ▼                  │
-//!                              Guard (is the address allowed?) ─▶ ask (TCP, HTTP)
+//!                       AddressGuard (is the address allowed?) ─▶ Prober (TCP, HTTP)
 //!                                                │
 //!                                                └─ changes of health, in batches ─▶ the log
 //! ```

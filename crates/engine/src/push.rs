@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  applier thread            pusher task                          waiting client
-//!  ConfigPush::on_change ──▶ due configs ──▶ ConfigWatcher::mark ──▶ ConfigWatcher::due
+//!  ConfigPush::on_change ──▶ due configs ──▶ ConfigWatcher::mark ──▶ ConfigWatcher::wait_for_changes
 //!    (O(1) per change)        (once per watcher)      (coalesced per config)
 //! ```
 //!

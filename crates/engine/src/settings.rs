@@ -1,8 +1,8 @@
 //! Server settings. The order of precedence is: flag, environment, env file, default. All values are validated before
 //! the server starts, and all errors are reported together.
 //!
-//! The sources are plain maps, so tests can use them without a process. Only [`environment`] and [`read_file`] use the real
-//! ones.
+//! The sources are plain maps, so tests can use them without a process. Only [`environment`] and
+//! [`read_file`] use the real environment and file system.
 
 mod access;
 mod dns;
@@ -96,7 +96,7 @@ pub struct Network {
     pub connections_max: usize,
     /// Maximum number of gRPC client connections. The default decreases as configs use more memory.
     pub grpc_connections_max: usize,
-    /// Whether large gRPC messages are compressed for clients that offer it.
+    /// Whether large gRPC messages are compressed for clients that support compression.
     pub compress: bool,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
@@ -142,7 +142,7 @@ pub struct Storage {
     pub retention_interval: Duration,
     /// Automatic backups.
     pub backups: Option<Backups>,
-    /// Token with which the scripts of r-nacos can request a backup.
+    /// Token with which backup scripts written for r-nacos authenticate.
     pub backup_token: Option<Secret>,
 }
 

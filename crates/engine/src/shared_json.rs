@@ -36,7 +36,7 @@ const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 /// Limits the threads of this process that encode or compress. Additional work waits for a permit.
 static ENCODING_PERMITS: Semaphore = Semaphore::const_new(2);
 
-/// A JSON value: an optional large shared prefix, and the rest. Cloning copies no data.
+/// A JSON value: an optional large shared prefix, and a suffix. Cloning copies no data.
 #[derive(Clone, Debug)]
 pub struct SharedJson {
     large: Option<Arc<SharedPrefix>>,
@@ -46,7 +46,7 @@ pub struct SharedJson {
 #[derive(Debug)]
 struct SharedPrefix {
     plain: Bytes,
-    /// Set when the first client needs it; `None` if compression saves too little.
+    /// The compressed prefix, computed on first use; `None` if compression saves too little.
     compressed: OnceCell<Option<CompressedPrefix>>,
 }
 
@@ -59,14 +59,15 @@ struct CompressedPrefix {
 }
 
 impl From<Bytes> for SharedJson {
-    /// JSON that is never compressed.
+    /// Creates a JSON value that is never compressed.
     fn from(rest: Bytes) -> SharedJson {
         SharedJson { large: None, rest }
     }
 }
 
 impl SharedJson {
-    /// Creates JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
+    /// Creates a JSON value whose first `shared_bytes` are the shared prefix, which [`SharedJson::with_rest`]
+    /// keeps.
     pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
         let large = (shared_bytes >= SHARED_JSON_BYTES_MIN).then(|| {
             Arc::new(SharedPrefix {
@@ -77,7 +78,7 @@ impl SharedJson {
         SharedJson { large, rest: json }
     }
 
-    /// Returns the same shared prefix with a different rest.
+    /// Returns the same shared prefix with a different suffix.
     #[must_use]
     pub fn with_rest(&self, rest: Bytes) -> SharedJson {
         SharedJson {
@@ -101,7 +102,7 @@ impl SharedJson {
         self.shared_prefix().map_or(0, Bytes::len) + self.rest.len()
     }
 
-    /// Returns the value as contiguous bytes. This copies a large value that has a rest.
+    /// Returns the value as contiguous bytes. This copies a large value that has a suffix.
     pub fn into_bytes(self) -> Bytes {
         match self.shared_prefix() {
             Some(large) if self.rest.is_empty() => large.clone(),
@@ -142,7 +143,7 @@ impl SharedJson {
 
         let mut end = Vec::with_capacity(tail.len() + 32);
         append_stored_blocks(&mut end, tail);
-        // An empty stored block that is marked as the last.
+        // An empty, uncompressed deflate block that is marked as final.
         end.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);
         end.extend_from_slice(&crc.sum().to_le_bytes());
         end.extend_from_slice(&crc.amount().to_le_bytes());
@@ -155,7 +156,7 @@ impl SharedJson {
         Some([beginning.into(), shared.blocks.clone(), end.into()])
     }
 
-    /// True while a clone or a message refers to the shared bytes. Only for a value without a rest.
+    /// True while a clone or a message refers to the shared bytes. Only for a value without a suffix.
     fn is_in_use(&self) -> bool {
         self.large.as_ref().is_some_and(|large| {
             let compressed = large.compressed.get().and_then(Option::as_ref);

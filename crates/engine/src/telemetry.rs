@@ -80,7 +80,7 @@ struct Levels {
     reload: Box<FilterReloadFn>,
 }
 
-/// Global for the process, like the subscriber; `None` before [`start`].
+/// The log levels. Process-wide, like the `tracing` subscriber; `None` before [`start`].
 static LEVELS: Mutex<Option<Levels>> = Mutex::new(None);
 
 /// Maps prefixes of Nacos logger names to the corresponding modules.
@@ -183,7 +183,7 @@ pub fn dropped_lines() -> u64 {
     DROPPED_LOG_LINES.load(Ordering::Relaxed)
 }
 
-/// Global for the process, like the subscriber; see [`dropped_lines`].
+/// Process-wide counter of dropped log lines; see [`dropped_lines`].
 static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 
 /// Creates a writer and the thread that writes its lines to `sink`.
@@ -279,7 +279,7 @@ fn escape_control_characters(event: &str) -> Vec<u8> {
 #[derive(Debug)]
 pub struct Guard {
     done: Arc<AtomicBool>,
-    /// Wakes the thread for the last time.
+    /// Wakes the log writer thread so that it can exit.
     last: SyncSender<Vec<u8>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -287,7 +287,7 @@ pub struct Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         self.done.store(true, Ordering::Release);
-        // If the queue is full, the thread is awake.
+        // If the queue is full, the writer thread is already awake.
         let _full = self.last.try_send(Vec::new());
         let Some(thread) = self.thread.take() else { return };
         let mut waited = Duration::ZERO;

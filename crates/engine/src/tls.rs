@@ -106,11 +106,11 @@ pub struct ActiveCertificate {
     pub port: &'static str,
     /// Whether this is a CA certificate for verifying clients.
     pub is_authority: bool,
-    /// The file from which it was read.
+    /// The file from which the certificate was read.
     pub file: PathBuf,
     /// Position of the certificate in the file, starting at 1.
     pub place: usize,
-    /// The certificate.
+    /// Subject and validity period of the certificate.
     pub certificate: Certificate,
 }
 
@@ -243,7 +243,7 @@ impl Tls {
         failed.collect()
     }
 
-    /// The certificate and key. All other users of them must get them from here.
+    /// The current certificate and key. Other code must get them here instead of reading the files.
     pub fn key_pair(&self) -> &Arc<Reloadable<CertificateKeyPair>> {
         &self.pair
     }
@@ -305,8 +305,8 @@ impl Tls {
             });
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        // Clients can use this name too, for example as the name of a Kubernetes Service. Their certificate is
-        // therefore verified after the handshake.
+        // Clients can use the peer server name (SNI) too, for example as the name of a Kubernetes Service.
+        // Their certificate is therefore verified after the handshake.
         let may_be_node = start.client_hello().server_name() == Some(peer::PEER_SERVER_NAME);
         if !may_be_node {
             let stream = start.into_stream(configs.strict.clone()).await?;

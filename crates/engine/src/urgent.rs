@@ -1,9 +1,10 @@
 //! Keeps the cluster alive while clients saturate the worker queues.
 //!
-//! A heartbeat passes through several tasks: the node loop, the sending task for the peer, and the peer's connection.
-//! Under overload, each of them waits behind thousands of client tasks, and the followers start an election. A
-//! dedicated runtime would prevent that, but every write would then switch threads several times. These tasks therefore
-//! run on the workers like any other, and a spare thread polls them only when they have waited there for too long.
+//! A heartbeat passes through several tasks: the node loop, the sending task for the peer, and the peer's
+//! connection. Under overload, each of them waits behind thousands of client tasks, and the followers start
+//! an election. A dedicated runtime would prevent that, but every write would then switch threads several
+//! times. These tasks therefore run on the workers like any other, and a standby thread polls them only when
+//! they have waited there for too long.
 
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,10 +16,11 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Interval at which the spare thread checks the tasks. It takes over if a task is ready at two consecutive checks, and
-/// no worker has polled it in between.
+/// Interval at which the standby thread checks the tasks. It takes over if a task is ready at two consecutive
+/// checks, and no worker has polled it in between.
 const STARVATION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of rounds in which the spare thread then polls all ready tasks, and the pause between rounds.
+/// Number of rounds in which the standby thread polls all ready tasks after detecting starvation, and the
+/// pause between rounds.
 const SPARE_POLL_ROUNDS: usize = 500;
 const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -32,12 +34,12 @@ struct UrgentTask {
     runtime: Handle,
     /// Wakes the runtime task that awaits the work.
     worker: Mutex<Waker>,
-    /// Whether the task was woken since its last poll, and whether the spare thread has seen that.
+    /// Whether the task was woken since its last poll, and whether the standby thread has seen that.
     is_ready: AtomicBool,
     was_seen: AtomicBool,
 }
 
-/// Runs `work`, which the spare thread polls whenever the workers starve it. If it panics on that thread, it ends.
+/// Runs `work`. The standby thread polls it whenever the workers starve it; a panic on that thread ends it.
 ///
 /// # Cancel safety
 /// Dropping the future drops `work`.
@@ -84,7 +86,7 @@ impl UrgentTask {
         let mut work = lock(&self.work);
         self.was_seen.store(false, SeqCst);
         self.is_ready.store(false, SeqCst);
-        // Taken out while it is polled, so that it is not polled again after a panic.
+        // The future is taken out while it is polled, so that it is not polled again after a panic.
         let Some(mut polled) = work.take() else {
             return Poll::Ready(());
         };
@@ -106,7 +108,7 @@ impl Wake for UrgentTask {
     }
 }
 
-/// Main loop of the spare thread. It runs until the process exits.
+/// Main loop of the standby thread. It runs until the process exits.
 fn run_spare_thread() {
     loop {
         std::thread::sleep(STARVATION_CHECK_INTERVAL);

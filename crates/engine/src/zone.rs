@@ -1,7 +1,7 @@
 //! Answers DNS queries for one zone, without sockets and without a clock: bytes in, bytes out.
 //!
-//! The caller resolves names ([`Lookup`]). Only the zone apex and the names of addresses are answered by this module
-//! alone. No query is ever sent to another server.
+//! The caller resolves names ([`Lookup`]). Only the zone apex and names that encode an IP address are
+//! answered by this module alone. No query is ever sent to another server.
 //!
 //! `hickory-proto` parses queries and writes headers. Records are written here (`reply`): its encoder allocates for
 //! each label, and cannot determine in advance how many records fit.
@@ -207,7 +207,7 @@ impl ResponseBuilder<'_> {
                     self.write_address_records(RecordType::AAAA, &service.targets().v6);
                 }
                 Lookup::Found(DnsEntry::Ports(_) | DnsEntry::Above) => {}
-                // This name exists, because the names of addresses are its subdomains.
+                // This name exists, because the names that encode IP addresses are its subdomains.
                 _ if name == dns::ADDRESS_PARENT_LABEL => {}
                 Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative(ResponseCode::NXDomain),
                 Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),

@@ -54,7 +54,8 @@ pub struct LdapAuthenticator {
 /// The result of checking a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LdapOutcome {
-    /// The credentials are valid for the account with this ID, whose login was passed to the caller, now or earlier.
+    /// The credentials are valid for the account with this ID. Its login data was passed to the caller, in
+    /// this call or an earlier one.
     Proven(Box<str>),
     /// The credentials are invalid.
     Refused,
@@ -167,7 +168,7 @@ impl LdapAuthenticator {
         }
     }
 
-    /// The fallback while the directory is unresponsive: its earlier result.
+    /// Returns the cached result, as a fallback while the directory is unresponsive.
     fn fallback_outcome(&self, user: &str, password: &str) -> LdapOutcome {
         match self.cache().get(user, password, clock::now()) {
             Some(CachedResult::Right(id) | CachedResult::Old(id)) => LdapOutcome::Proven(id),

@@ -66,9 +66,10 @@ struct CachedToken {
 pub struct OidcApplication {
     /// Client ID of the application.
     pub name: Arc<str>,
-    /// The user on whose behalf the application acts; `None` if the token is the client's own.
+    /// The user on whose behalf the application acts; `None` for a client credentials token.
     pub person: Option<OidcUser>,
-    /// Roles mapped from the groups in the token. The client's own token also has those of `client:NAME`.
+    /// Roles mapped from the groups in the token. A client credentials token also gets the roles mapped to
+    /// `client:NAME`.
     pub roles: Arc<[Arc<str>]>,
     /// Expiry of the token, as Unix time in seconds.
     pub ends_s: u64,
@@ -110,7 +111,7 @@ pub struct CallbackParams<'a> {
 /// A completed login.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompletedLogin {
-    /// The account.
+    /// The authenticated account and its roles.
     pub login: ExternalLogin,
     /// Page of the console to return to.
     pub page: String,
@@ -195,7 +196,7 @@ impl OidcAuthenticator {
             && back.issuer.is_some_and(|other| other != issuer)
         {
             return Err(invalid_response_error(
-                "the callback came from a different issuer",
+                "the login callback came from an unexpected issuer",
             ));
         }
         if let Some(error) = back.error {
@@ -402,7 +403,7 @@ impl OidcAuthenticator {
     ) -> Result<OidcApplication, token::InvalidProviderToken> {
         let name = claims.validate_access_token(audience)?;
         let mut groups = groups_from_claim(claim(&claims.0, &self.settings.groups_claim));
-        // Application tokens also have these two claims.
+        // Application tokens also have `sub` and `oid`, so these claims do not indicate a user.
         let mut user_claims = self
             .settings
             .user_claims

@@ -27,10 +27,10 @@ impl LimitUsage {
     pub const REGISTRY: &str = "registry";
     /// Listeners and subscriptions.
     pub const LISTENERS: &str = "listeners";
-    /// Cached instance list responses. At this limit the oldest are evicted, which is normal.
+    /// Cached instance list responses. At this limit the oldest responses are evicted, which is normal.
     pub const RESPONSE_CACHE: &str = "answers";
 
-    /// Creates the usage of the limit named `of`.
+    /// Creates a usage entry. `of` is the name of the limit.
     pub fn new(of: &str, used: usize, max: usize) -> LimitUsage {
         LimitUsage {
             of: of.to_owned(),
@@ -62,7 +62,7 @@ pub fn lost_node_notice(members: &[(u64, &[LimitUsage])]) -> Option<String> {
     if members.len() < 2 {
         return None;
     }
-    // Every node already stores all instances, so only these resources move with the clients.
+    // Every node already stores all instances, so only connections and listeners move with the clients.
     [LimitUsage::CONNECTIONS, LimitUsage::LISTENERS].into_iter().find_map(|of| {
         let mut shares = Vec::new();
         for (id, all) in members {

@@ -26,13 +26,14 @@ use super::rejection::HandshakeRejection;
 use super::server::InboundConnection;
 use crate::clock;
 
-/// Timeout for the other process to respond to a ping. It must be shorter than the caller's handshake timeout.
+/// Timeout for the previously known process of a node to respond to a ping. It must be shorter than the
+/// caller's handshake timeout.
 pub(super) const LIVENESS_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// One boot of a node, and the process that ran it.
+/// Identifies one start of a node: its boot number and its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BootRecord {
-    /// The node.
+    /// ID of the node.
     pub node: NodeId,
     /// Incarnation of the node.
     pub incarnation: Incarnation,
@@ -114,8 +115,8 @@ impl KnownBoots {
         self.0.changes.subscribe()
     }
 
-    /// Decides whether to accept a member that has authenticated on the connection `visit`; see the table in the module
-    /// documentation.
+    /// Decides whether to accept a member that has authenticated on an incoming connection; see the table in
+    /// the module documentation.
     pub(super) async fn check_caller(
         &self,
         visit: &Arc<InboundConnection>,
@@ -153,7 +154,7 @@ impl KnownBoots {
         Ok(())
     }
 
-    /// The known boot of this incarnation, if it belongs to a different process.
+    /// The recorded boot of the caller's node and incarnation, if it belongs to a different process.
     fn conflicting_process(&self, start: BootRecord) -> Option<KnownBoot> {
         let known = self.lock();
         let known = known.get(&(start.node, start.incarnation))?;

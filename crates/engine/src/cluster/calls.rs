@@ -32,7 +32,7 @@ pub enum Call {
     Change(Change),
     /// Transfers leadership to the given node, or to the most suitable one.
     Transfer(Option<NodeId>),
-    /// Requests the node's identity and the members it knows.
+    /// Requests the node's identity and its view of the membership.
     WhoAreYou,
     /// A peer query for the service layer. The bytes are opaque to this module.
     Ask(Bytes),
@@ -76,7 +76,7 @@ pub struct MembershipChange {
     pub configuration: Configuration,
 }
 
-/// Identity of a node and the members it knows.
+/// Identity of a node and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodePresence {
     /// The responding node.
@@ -94,7 +94,8 @@ pub struct StatusReport {
     pub status: Status,
     /// Free space on the node's data volume.
     pub space: DiskSpaceLevel,
-    /// The error with which the node's log failed. Such a node accepts no writes and is about to stop.
+    /// The error that made the node's raft log fail, if any. A failed node accepts no writes and is about to
+    /// stop.
     pub failure: Option<String>,
     /// Problems that the node has detected, as messages for the operator.
     pub warnings: Vec<String>,
@@ -156,7 +157,7 @@ pub enum CallDecodeError {
     /// The message was written by a newer version.
     #[error("this version does not support the request or response type")]
     Unknown,
-    /// The bytes are not valid in any version.
+    /// The data is invalid in every protocol version.
     #[error("the request or response is malformed")]
     Malformed,
 }

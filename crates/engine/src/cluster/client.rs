@@ -28,7 +28,7 @@ pub enum CallError {
     /// The connection failed or the call timed out. The call may still have been executed. All calls are safe to retry.
     #[error("node {node} did not respond: the request may have been executed, and is safe to retry")]
     Unanswered {
-        /// The called node.
+        /// ID of the node that did not respond.
         node: u64,
     },
     /// The connection could not be established.
@@ -63,7 +63,7 @@ impl PeerClient {
         })
     }
 
-    /// Identity of the called node.
+    /// Identity of the remote node.
     pub fn server_identity(&self) -> &PeerIdentity {
         &self.door
     }

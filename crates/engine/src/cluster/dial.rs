@@ -34,7 +34,7 @@ pub struct Credentials {
     pub kind: CallerKind,
     /// Identity of the caller.
     pub identity: Identity,
-    /// Processes that this node has seen running as other nodes, see [`KnownBoots`].
+    /// The latest known boot of each other node, see [`KnownBoots`].
     pub(super) starts: KnownBoots,
     is_local: LocalAddressCheck,
 }
@@ -51,7 +51,8 @@ impl Credentials {
         }
     }
 
-    /// Adds the known boots, so that the handshake can report to a called node its newest boot seen so far.
+    /// Sets the known boots, so that the handshake can send the remote node its latest boot known to this
+    /// node.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> Credentials {
         self.starts = starts;
@@ -155,7 +156,7 @@ pub(super) struct PeerConnection {
     pub(super) send: SendRequest<Bytes>,
     /// Drives the connection: nothing is sent or received unless this is polled.
     pub(super) connection: Connection<PeerStream, Bytes>,
-    /// The called node.
+    /// Identity of the remote node.
     pub(super) door: PeerIdentity,
     /// The reason why TLS could not be used. Set if the connection is plaintext although this node prefers TLS and the
     /// peer has a certificate.
@@ -246,7 +247,7 @@ async fn dial_with_tokens(
             }
         }
     }
-    // There is at least one attempt.
+    // At least one token was tried, so a rejection has been recorded.
     Err(refused.unwrap_or_else(|| handshake_error(address, HandshakeError::Unproved)))
 }
 
@@ -456,8 +457,8 @@ async fn run_client_handshake(
     Ok((send, version, server))
 }
 
-/// Returns whether the path exists on the peer. A server without a peer port responds to unknown paths as gRPC does:
-/// status 200 with an error in the headers.
+/// Returns whether the response comes from a peer protocol handler. A server without a peer port responds to
+/// unknown paths as gRPC does: status 200 with an error in the headers.
 pub(super) fn is_peer_response(status: StatusCode, headers: &http::HeaderMap) -> bool {
     status == StatusCode::OK && !headers.contains_key("grpc-status")
 }

@@ -54,7 +54,7 @@ impl DialHints {
             place.broken = place.broken.saturating_add(1);
             place.speaks_tls |= in_tls;
             may = !place.speaks_tls || place.broken >= PLAINTEXT_FALLBACK_FAILURES;
-            // After this many failures, assume that the peer no longer has a certificate.
+            // After repeated failures, assume that the peer no longer has a certificate.
             place.speaks_tls &= in_tls || !may;
         });
         may

@@ -43,7 +43,7 @@ impl Divergence {
     }
 }
 
-/// Describes the problem and what to do about it.
+/// Describes the divergence and how an operator can resolve it.
 impl fmt::Display for Divergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Divergence { node, since, .. } = self;

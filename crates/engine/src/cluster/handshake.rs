@@ -44,17 +44,17 @@ const HEADER_BYTES: usize = 5;
 /// A handshake frame. Proofs are not verified yet.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// Nonce of the called node.
+    /// Nonce of the server.
     Challenge(Nonce),
     /// Proof of the caller and the bytes it covers, which are not parsed yet.
     Hello(Proof, Bytes),
-    /// Proof of the called node and the bytes it covers, which are not parsed yet.
+    /// Proof of the server and the bytes it covers, which are not parsed yet.
     Answer(Proof, Bytes),
-    /// Rejection without a proof, so any process at that address could have sent it.
+    /// An unauthenticated rejection: any process at the dialled address could have sent it.
     Refused(HandshakeRejection),
 }
 
-/// The bytes are not a handshake frame.
+/// Error: the data is not a valid handshake frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct BadFrame;
 
@@ -118,20 +118,20 @@ fn encode_frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
 
 // ------------------------------------------------------------------ called node
 
-/// Result of a handshake on the called node.
+/// Result of a handshake on the server side.
 #[derive(Debug)]
 pub(super) struct HandshakeResult {
     /// Frame to send.
     pub(super) reply: Frame,
     /// Identity of the caller. `None` unless its proof was valid and its hello could be parsed.
     pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
-    /// Index of the secret that the caller has proved, in the order of the settings. 0 if the proof was invalid.
+    /// Index of the configured secret with which the caller authenticated. 0 if its proof was invalid.
     pub(super) secret: usize,
     /// The negotiated protocol version, or the reason for the rejection.
     pub(super) result: Result<u32, HandshakeRejection>,
 }
 
-/// Checks a hello. The proof is verified before any byte of `hello` is parsed.
+/// Verifies the caller's hello message. The proof is verified before any byte of `hello` is parsed.
 pub(super) fn verify(
     token: &ClusterToken,
     server: &Identity,
@@ -157,7 +157,8 @@ pub(super) fn verify(
     }
 }
 
-/// Creates the response to an authenticated caller. `token` contains only the secret that the caller has proved.
+/// Creates the response to an authenticated caller. `token` contains only the secret with which the caller
+/// authenticated.
 pub(super) fn respond(
     token: &ClusterToken,
     server: &Identity,
@@ -186,8 +187,8 @@ fn unauthenticated_rejection(refused: HandshakeRejection) -> HandshakeResult {
     }
 }
 
-/// Finds the most helpful reason for an invalid proof. An empty token is not secret, so an attacker learns nothing from
-/// the hint that one was used.
+/// Finds the most helpful reason for an invalid proof. An empty token is not secret, so an attacker learns
+/// nothing from the hint that an empty token was used.
 fn diagnose_invalid_proof(
     token: &ClusterToken,
     challenge: &Nonce,
@@ -227,7 +228,7 @@ fn check_caller_identity(
     };
     let theirs = match kind {
         CallerKind::Member => hello.caller.cluster_id,
-        // These callers may not know the cluster yet. If they name one, it must be this cluster.
+        // Joining nodes and CLI commands may not know the cluster ID yet. If they send one, it must match.
         CallerKind::Joiner | CallerKind::Operator => {
             hello.caller.cluster_id.or(hello.target.cluster_id).or(Some(ours))
         }
@@ -282,13 +283,13 @@ pub(super) struct ClientHandshake {
 /// Handshake error on the caller's side.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    /// The called node rejected this node.
+    /// The remote node rejected this node.
     #[error("the remote node rejected the connection: {0}")]
     Refused(#[source] HandshakeRejection),
     /// The server does not know the token, or does not speak the peer protocol.
     #[error("the remote server did not prove that it has the same cluster token")]
     Unproved,
-    /// The server does not speak this protocol.
+    /// The server does not support the peer protocol.
     #[error(
         "the remote server does not support the peer protocol (is it the gRPC port of a node, HTTP port + 1000?)"
     )]

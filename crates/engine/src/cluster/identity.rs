@@ -65,7 +65,7 @@ impl CallerKind {
 /// The authenticated node at the other end of a connection, valid as long as the connection exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerIdentity {
-    /// Kind of caller. A node that was called always counts as a member.
+    /// Kind of caller. The server side of a connection always counts as a member.
     pub kind: CallerKind,
     /// The negotiated protocol version.
     pub version: u32,
@@ -80,7 +80,7 @@ pub struct PeerIdentity {
 pub struct LocalIdentity(Arc<RwLock<Arc<Identity>>>);
 
 impl LocalIdentity {
-    /// Creates the shared value from the identity known so far.
+    /// Wraps the initial identity of this node.
     pub fn new(identity: Identity) -> LocalIdentity {
         LocalIdentity(Arc::new(RwLock::new(Arc::new(identity))))
     }
@@ -99,7 +99,7 @@ impl LocalIdentity {
     }
 }
 
-/// First message of a caller, after its proof.
+/// The first handshake message of a caller. It follows the caller's proof of the cluster token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     /// Protocol version of the caller.
@@ -117,13 +117,14 @@ pub(super) struct Hello {
 /// The node a caller expects to reach. A field that is `None` matches any node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExpectedPeer {
-    /// The cluster.
+    /// The expected cluster ID.
     pub cluster_id: Option<ClusterId>,
-    /// The node.
+    /// The expected node ID.
     pub node_id: Option<NodeId>,
-    /// The incarnation of the node.
+    /// The expected incarnation of the node.
     pub incarnation: Option<Incarnation>,
-    /// The newest boot of that node seen by the caller: its boot number and its random process number.
+    /// The newest boot of the expected node seen by the caller: its boot number and its random process
+    /// number.
     pub newest: Option<(Boot, u64)>,
 }
 

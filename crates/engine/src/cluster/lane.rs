@@ -2,11 +2,11 @@
 //! after a failure.
 //!
 //! ```text
-//!          +--------- pause (50 ms .. 0.9 s, jitter) <---- failed: drop the queue, tell the core
+//!          +------- backoff (50 ms .. 0.9 s, jitter) <---- failed: drop the queue, notify the core
 //!          v                                                  ^
-//!   wait for a message (lanes on demand) --> dial, shake hands
+//!   wait for a message (on-demand lanes) --> dial, handshake
 //!          ^                                                  v
-//!          +--- idle, or the peer left: end the stream <-- carry: queue -> frames -> one HTTP/2 stream
+//!          +--- idle, or the peer left: end the stream <-- send: queue -> frames -> one HTTP/2 stream
 //! ```
 //!
 //! Each lane has its own connection, so a heartbeat never waits in a socket behind a snapshot chunk or a large append.
@@ -49,7 +49,7 @@ pub enum MessageClass {
 }
 
 impl MessageClass {
-    /// All classes.
+    /// All message classes.
     pub const ALL: [MessageClass; 3] = [MessageClass::Control, MessageClass::Log, MessageClass::Bulk];
 
     /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
@@ -133,7 +133,8 @@ impl Lane {
         self.queue.drop_all(false);
     }
 
-    /// Reports lost messages to the core: the first loss immediately, later ones at most every [`LOSS_REPORT_INTERVAL`].
+    /// Reports lost messages to the raft core: the first loss immediately, later ones at most every
+    /// [`LOSS_REPORT_INTERVAL`].
     async fn report_losses(&self, peer: &Peer) {
         loop {
             self.queue.wait_for_loss().await;
@@ -200,7 +201,7 @@ impl Lane {
         self.class != MessageClass::Bulk && !peer.is_non_member()
     }
 
-    /// Returns true if the lane ended without an error.
+    /// Sends messages on a connection until it ends. Returns true if it ended without an error.
     async fn run_connection(
         &self,
         peer: &Peer,
@@ -261,7 +262,7 @@ impl Lane {
         } = dialled;
         let pings = connection.ping_pong();
         let write = async {
-            // Kept until the end: HTTP/2 closes a connection that has no handles left.
+            // `_send` must stay alive: HTTP/2 closes a connection that has no handles left.
             let (_send, response, mut stream) = open_stream(send, RAFT_PATH).await?;
             let reply = watch_reply(response);
             tokio::pin!(reply);

@@ -45,12 +45,11 @@ pub(super) const DISTRO_QUEUE_BYTES: usize = 96 * MIB;
 /// request locally.
 pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 
-/// Maximum size of a call.
+/// Maximum size of a unary peer request.
 pub(super) const CALL_BYTES_MAX: usize = MIB;
-/// Maximum size of the response to a call. The responding node must stay below it; a larger response is treated as
-/// missing.
+/// Maximum size of the response to a unary peer request. A larger response is treated as missing.
 pub const CALL_REPLY_BYTES_MAX: usize = 8 * MIB;
-/// Timeout for handling a call. The caller may time out earlier.
+/// Timeout for handling a unary peer request. The caller may time out earlier.
 pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Total timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds, and an
@@ -60,7 +59,7 @@ pub(super) const DIAL_TIMEOUT: Duration = Duration::from_millis(1_000);
 pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// Maximum interval between the starts of two connection attempts, including jitter.
 pub(super) const BACKOFF_MAX: Duration = Duration::from_millis(900);
-/// Minimum time between two reports of lost messages to the core while a peer is unreachable.
+/// Minimum time between two reports of lost messages to the raft core while a peer is unreachable.
 pub(super) const LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Ping interval on each connection for control messages (heartbeats, votes). Pings detect a peer that disappeared

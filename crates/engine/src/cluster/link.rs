@@ -53,7 +53,7 @@ pub use links::{LinkCounts, LinkStatus, Links};
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
 pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
 
-/// Class of frames. Frames of one class share a link.
+/// The kind of traffic on a link. Each kind has a separate link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LinkKind {
     /// Records of the service registry, which each node sends to all others.
@@ -64,7 +64,7 @@ pub enum LinkKind {
 }
 
 impl LinkKind {
-    /// All kinds.
+    /// All link kinds.
     pub const ALL: [LinkKind; 2] = [LinkKind::Distro, LinkKind::Forward];
 
     pub(super) fn from_path(path: &str) -> Option<LinkKind> {
@@ -96,7 +96,7 @@ pub struct LinkId(pub u64);
 #[error("the send queue to the peer is full, or the connection is closed")]
 pub struct FrameRejected;
 
-/// A frame that is invalid in every version, so the link can no longer be trusted.
+/// Error: a frame is invalid in every protocol version, so the link can no longer be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct MalformedFrame(pub String);
@@ -138,7 +138,8 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     }
 }
 
-/// A link, from `on_link_opened` to `on_link_closed`. Clones refer to the same link.
+/// Handle to a bidirectional stream to a peer, valid from `on_link_opened` to `on_link_closed`. Clones refer
+/// to the same link.
 #[derive(Clone)]
 pub struct Link(Arc<LinkState>);
 

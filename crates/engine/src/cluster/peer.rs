@@ -225,7 +225,7 @@ impl Peer {
         *lock(&self.arrival) = arrival;
     }
 
-    /// See [`PeerView::clear_text`].
+    /// Why connections with this peer do not use TLS, see [`PeerView::clear_text`].
     fn plaintext_reason(&self, arrival: InboundSecurity) -> Option<String> {
         let called = self.lanes.iter().find_map(|lane| lock(&lane.clear_text).clone());
         let token = &self.credentials.token;
@@ -283,7 +283,7 @@ impl Peer {
         *lock(&self.last_error) = Some(error.to_string());
     }
 
-    /// Logs each reason at most once per minute.
+    /// Logs a failed connection attempt, at most once per minute for each reason.
     pub(super) fn log_failure(&self, error: &DialError) {
         if rejection_reason(error).is_some_and(HandshakeRejection::is_member_mismatch)
             && !self.service.has_current_membership()

@@ -56,7 +56,7 @@ pub enum HandshakeRejection {
     /// The called node is not part of a cluster yet.
     #[error("node {node} is not part of a cluster yet")]
     NotFormed {
-        /// The called node.
+        /// ID of the remote node.
         node: NodeId,
         /// Incarnation of the called node.
         incarnation: Incarnation,
@@ -73,7 +73,7 @@ pub enum HandshakeRejection {
         ours: Option<ClusterId>,
         /// The cluster of the called node.
         theirs: Option<ClusterId>,
-        /// The called node.
+        /// ID of the remote node.
         node: NodeId,
     },
     /// The called node has left the caller's cluster, because it was recovered as the only member of a new one.
@@ -88,12 +88,12 @@ pub enum HandshakeRejection {
         ours: Option<ClusterId>,
         /// The cluster of the called node.
         theirs: Option<ClusterId>,
-        /// The called node.
+        /// ID of the remote node.
         node: NodeId,
         /// The address at which the called node accepts joining nodes.
         address: String,
     },
-    /// A different node responds at that address.
+    /// A different node responds at the dialled address.
     #[error(
         "expected node {expected} at this address, found node {found}: the address was reused or is wrong"
     )]
@@ -109,7 +109,7 @@ pub enum HandshakeRejection {
          the member (rnacos cluster remove {node}) and let the node join again"
     )]
     OtherIncarnation {
-        /// The node.
+        /// ID of the remote node.
         node: NodeId,
         /// The expected incarnation.
         expected: Incarnation,
@@ -166,8 +166,8 @@ impl HandshakeRejection {
         HandshakeRejection::OtherCluster { ours, theirs, node }
     }
 
-    /// Returns whether the reason is that the responding node is not the listed member. Such a rejection is meaningless
-    /// if the member list is stale.
+    /// Returns whether the responding node differs from the member listed at its address. This rejection is
+    /// meaningless if the member list is stale.
     pub(super) fn is_member_mismatch(&self) -> bool {
         matches!(
             self,
@@ -187,7 +187,8 @@ impl HandshakeRejection {
         )
     }
 
-    /// The number sent without a proof. `None` for reasons that are only sent to authenticated callers.
+    /// The numeric code sent to unauthenticated callers. `None` for reasons that are only sent to
+    /// authenticated callers.
     pub(super) fn unauthenticated_code(&self) -> Option<u8> {
         match self {
             HandshakeRejection::LoopbackOnly => Some(1),

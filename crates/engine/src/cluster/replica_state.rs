@@ -17,7 +17,7 @@ pub enum ReplicaState {
 }
 
 impl ReplicaState {
-    /// All states.
+    /// All replica states.
     pub const ALL: [ReplicaState; 4] = [
         ReplicaState::Starting,
         ReplicaState::Current,

@@ -61,8 +61,8 @@ pub struct PeerServer {
     local: LocalIdentity,
     token: ClusterToken,
     service: Arc<dyn PeerService>,
-    /// Notified of callers, so that it can respond to nodes that are not (yet) in the local membership. `None` while
-    /// this node is not part of a cluster.
+    /// The transport is notified of callers, so that it can respond to nodes that are not (yet) in the local
+    /// membership. `None` while this node is not part of a cluster.
     transport: Option<Transport>,
     /// Handles the link paths. While it is `None`, these paths do not exist.
     links: Option<Links>,
@@ -123,7 +123,7 @@ impl PeerServer {
         self
     }
 
-    /// Sets the already known boots of members.
+    /// Sets the latest known boot of each member.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> PeerServer {
         self.starts = starts;
@@ -185,7 +185,8 @@ pub struct InboundConnection {
     channel: OnceLock<ChannelBinding>,
     /// Set when the handshake begins. Only one handshake is allowed per connection.
     used: AtomicBool,
-    /// The member reported to the transport. The transport is notified again when the connection closes.
+    /// The member that was reported to the transport as connected. The transport is notified again when the
+    /// connection closes.
     arrived: OnceLock<Arc<PeerIdentity>>,
     /// Sends pings to check whether the caller is still alive.
     pings: AsyncMutex<Option<PingPong>>,
@@ -353,7 +354,7 @@ impl InboundConnection {
         let frame = verdict.reply.to_bytes();
         let peer = self.report_handshake_result(verdict);
         if let Some(peer) = &peer {
-            // Set before the response is sent, so that the caller's next request is accepted.
+            // The state is set before the response is sent, so that the caller's next request is accepted.
             self.standing.send_replace(PeerAuthState::Proven(peer.clone()));
         }
         send_all(&mut reply, frame, true).await?;
@@ -493,7 +494,7 @@ impl InboundConnection {
                 Ok(())
             }
             Ok(_) => Err(DecodeError::Malformed(
-                "the sender of the message does not match the peer",
+                "the sender of the raft message is not the authenticated peer",
             )),
             Err(DecodeError::Unknown) => {
                 counts.unknown.fetch_add(1, Ordering::Relaxed);

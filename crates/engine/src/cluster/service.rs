@@ -45,8 +45,9 @@ pub trait PeerService: Send + Sync + 'static {
         let _ = (seen_by, seen);
     }
 
-    /// Returns whether this node knows the current membership. While catching up, it reads old log entries, with
-    /// members that have since left or rejoined with new data. These must not trigger advice to the operator.
+    /// Returns whether this node knows the current membership. While catching up, it reads old log entries,
+    /// with members that have since left or rejoined with new data. Outdated members must not trigger
+    /// operator warnings.
     fn has_current_membership(&self) -> bool {
         true
     }

@@ -20,8 +20,8 @@ pub(super) enum StreamError {
     /// The peer does not respond to pings.
     #[error("ping timed out")]
     Silent,
-    /// The peer sent more than allowed.
-    #[error("the data exceeds {0} bytes")]
+    /// The peer sent more data than the size limit allows.
+    #[error("the stream data exceeds {0} bytes")]
     TooLarge(usize),
     /// The peer sent data that is not a valid frame.
     #[error("invalid handshake frame")]

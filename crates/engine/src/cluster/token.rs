@@ -106,7 +106,7 @@ impl ClusterToken {
         }
     }
 
-    /// No token: only nodes on the same machine are accepted.
+    /// Creates an empty token, with which only nodes on the same machine are accepted.
     pub fn unset() -> ClusterToken {
         ClusterToken::default()
     }
@@ -150,7 +150,7 @@ impl ClusterToken {
         order
     }
 
-    /// A token with only one of the secrets.
+    /// Returns a copy of the token that contains only the secret at this index.
     pub(super) fn with_only_secret(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),

@@ -125,7 +125,7 @@ impl Transport {
     /// Subscribes the links to membership changes. Must be called only once.
     pub(super) fn attach_links(&self, links: &Arc<LinkHub>) {
         let first = self.0.links.set(Arc::downgrade(links));
-        assert!(first.is_ok(), "a transport has one set of links");
+        assert!(first.is_ok(), "links must be attached to a transport only once");
         // Report the members that were already set. `set_members` reports later changes.
         self.update_links();
     }

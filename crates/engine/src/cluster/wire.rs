@@ -51,10 +51,10 @@ pub enum DecodeError {
     /// A well-formed message of an unknown kind, probably from a newer version. It should be ignored and counted.
     #[error("this version does not support the message type")]
     Unknown,
-    /// The data is invalid in every version, so the stream can no longer be trusted.
+    /// The data is invalid in every protocol version, so the stream can no longer be trusted.
     #[error("{0}")]
     Malformed(&'static str),
-    /// The head is not a protobuf message.
+    /// The frame header is not a valid protobuf message.
     #[error("invalid message header: {0}")]
     Head(#[from] prost::DecodeError),
     /// A log entry is corrupt.
@@ -62,7 +62,7 @@ pub enum DecodeError {
     Entry(#[from] CodecError),
 }
 
-/// The size counted against limits: the payload plus a fixed overhead.
+/// The size of a message as counted against queue limits: the payload plus a fixed overhead.
 pub fn weight_bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
@@ -134,15 +134,16 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
 /// need 590 MB.
 const REPEATED_VALUES_MAX: usize = 65_536;
 
-/// Maximum size of the head in a message without proposals. The largest one sent (65,536 reader IDs) is 0.7 MiB.
+/// Maximum size of the protobuf header of a message without proposals. The largest header sent (65,536 reader
+/// IDs) is 0.7 MiB.
 const HEAD_BYTES_MAX: usize = 4 << 20;
 
-/// Protobuf field number of forwarded proposals, whose payloads are in the head.
+/// Protobuf field number of forwarded proposals, whose payloads are in the protobuf header.
 const FORWARD_FIELD: u32 = 26;
 /// Field numbers of the message bodies known to this version. Other fields are skipped without being parsed.
 const BODY_FIELDS: std::ops::RangeInclusive<u32> = 16..=31;
 
-/// Estimates the memory needed for a head before it is parsed.
+/// Rejects a protobuf header that would need too much memory, before it is parsed.
 fn check_size(head: &[u8]) -> Result<(), DecodeError> {
     let mut rest = head;
     while !rest.is_empty() {

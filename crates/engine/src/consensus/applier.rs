@@ -39,7 +39,7 @@ pub(super) struct Applier {
 pub(super) struct ApplierParts {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
-    /// Session of this process. Only operations of this session have their writers on this node.
+    /// Session of this process. Only operations of this session have callers waiting on this node.
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
@@ -100,9 +100,9 @@ struct Worker {
     bytes_since_compaction: usize,
     /// The last compaction index that was reported to the node loop.
     compacted: Index,
-    /// True while a thread syncs the state for a compaction. A second one would only wait for the first.
+    /// True while a thread syncs the state for a compaction. A second thread would only wait for the first.
     syncing: Arc<AtomicBool>,
-    /// True while a thread creates a snapshot. A second one would only slow down the first.
+    /// True while a thread creates a snapshot. A second thread would only slow down the first.
     snapshotting: Arc<AtomicBool>,
 }
 
@@ -190,7 +190,8 @@ impl Worker {
         if !batch.events.is_empty() {
             (self.parts.on_change)(batch.events);
         }
-        // This must precede the responses to writers, so that a writer can read its own write.
+        // The applied index is published before writers get their responses, so that a writer can read its
+        // own write.
         self.parts.applied.send_replace(last.index());
         // The loop responds to the writers, since it runs among their tasks and can wake them without system calls.
         // This thread would need one system call per response, to wake a sleeping worker thread.
@@ -318,7 +319,8 @@ impl Worker {
                         None
                     }
                 };
-                // This must precede the report, since the core may request the next snapshot immediately.
+                // The flag is cleared before the result is reported, since the raft core may request the next
+                // snapshot immediately.
                 snapshotting.store(false, Ordering::Release);
                 drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
             });
@@ -340,7 +342,7 @@ impl Worker {
 /// Number of times per `compact_every_bytes` that the log may be compacted.
 const COMPACTIONS_PER_SYNC_INTERVAL: usize = 8;
 
-/// Interval at which a full volume is polled for the free space that a snapshot install needs.
+/// Interval at which free disk space is checked while a snapshot is waiting to be installed.
 const FREE_SPACE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Number of entries after which no more committed ranges are added to an apply batch.

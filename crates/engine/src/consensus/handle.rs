@@ -94,7 +94,7 @@ pub struct Handle {
 pub(crate) struct Shared {
     pub(crate) requests: mpsc::Sender<Request>,
     pub(crate) pending: Arc<PendingOperations>,
-    /// ID of the newest reader. The first one follows [`super::pending::first_id`].
+    /// ID of the most recent linearizable read. IDs start after [`super::pending::first_id`].
     pub(crate) reads: AtomicU64,
     /// Session of this process, from which operation IDs are derived.
     pub(crate) session: OperationId,
@@ -233,8 +233,8 @@ impl Handle {
         }
     }
 
-    /// Returns the error for a read that missed its deadline. The leader of a single-voter cluster needs no response
-    /// from other nodes, so only its own work can have been late.
+    /// Returns the error for a read that missed its deadline. The leader of a single-voter cluster needs no
+    /// response from other nodes, so its timeout can only be caused by local delay.
     fn read_timeout_error(&self) -> ReadError {
         let status = self.status();
         match status.leads() && status.raft.configuration.voters.len() == 1 {

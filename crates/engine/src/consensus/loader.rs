@@ -1,4 +1,4 @@
-//! The thread that reads old log entries and snapshot chunks from disk for the core.
+//! The thread that reads old log entries and snapshot chunks from disk for the raft core.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;

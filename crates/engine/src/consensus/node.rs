@@ -52,7 +52,7 @@ const FIRST_CONTROL_ID: u64 = 1 << 63;
 /// Ticks between scans for operations that need a retry (100 ms).
 const RETRY_TICKS: u64 = 5;
 
-/// Ticks between updates of how much log the core may retain for members that still need it (1 s).
+/// Ticks between updates of the limit on log data retained for lagging members (1 s).
 const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
 
 /// Events that the worker threads report to the loop.
@@ -62,7 +62,7 @@ pub(super) enum NodeEvent {
     Space(DiskSpaceLevel),
     Applied {
         index: Index,
-        /// Outcomes of this node's own operations in the range, by counter.
+        /// Outcomes of the applied operations that this node proposed, by operation counter.
         outcomes: Vec<(u64, Outcome)>,
     },
     Compact(Index),
@@ -83,11 +83,11 @@ pub(super) enum NodeEvent {
 
 /// Arguments for starting a node.
 pub struct NodeParts {
-    /// Settings of the core.
+    /// Settings of the raft core.
     pub config: raft::Config,
     /// ID, incarnation and boot number (restart counter) of this node.
     pub identity: Identity,
-    /// The core's state as recovered from disk.
+    /// The raft core's state as recovered from disk.
     pub recovered: raft::RecoveredState,
     /// Random seed for the election timeouts.
     pub seed: u64,
@@ -99,7 +99,7 @@ pub struct NodeParts {
     pub snapshots: Snapshots,
     /// The state machine.
     pub state: State,
-    /// The network.
+    /// Sends raft messages to other members.
     pub transport: Arc<dyn Transport>,
     /// Number of applied bytes after which the state is synced, and the log is compacted to the entries that the core
     /// still needs.
@@ -131,8 +131,8 @@ pub struct Node {
     unreachable: mpsc::Receiver<NodeId>,
     events: mpsc::Receiver<NodeEvent>,
     requests: mpsc::Receiver<Request>,
-    /// This must be declared after `events`. Fields are dropped in order, and dropping this one waits for the log
-    /// thread, which may itself wait for space in the `events` queue.
+    /// The log writer must be declared after `events`. Fields are dropped in order, and dropping this one
+    /// waits for the log thread, which may itself wait for space in the `events` queue.
     log: WriterHandle,
     /// Number of writes submitted to the log writer since the start.
     submitted: Arc<AtomicU64>,
@@ -142,10 +142,10 @@ pub struct Node {
     /// Ticks since the start, used to schedule retries.
     tick: u64,
     ticks: Ticks,
-    /// When the status was last updated, and whether nothing has happened since.
+    /// When the status was last published. `is_published` is true if nothing has happened since.
     published_at: Instant,
     is_published: bool,
-    /// Term, role and leader at the last change.
+    /// Term, role and leader as of the last role change.
     role: RoleChange,
     /// Local writes that are waiting to be proposed to the core.
     proposals: Vec<Proposal>,
@@ -401,8 +401,8 @@ impl Node {
         self.ticks.defer(spare);
     }
 
-    /// Limits the log that the core retains for members that still need it to a third of the available space, which is
-    /// half of the space that then remains free.
+    /// Limits the log retained for lagging members to a third of the available disk space (half of the space
+    /// that then remains free).
     fn limit_retained_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
@@ -474,8 +474,8 @@ impl Node {
 
     /// True if the batched writes should be passed to the core now.
     fn is_round_due(&mut self) -> bool {
-        // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during a sync
-        // share the next one anyway.
+        // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during
+        // a sync share the next sync anyway.
         if self.status.borrow().raft.peers.is_empty() {
             self.rounds = RoundBatcher::default();
             return true;
@@ -750,7 +750,7 @@ impl Node {
             None => ProposeError::Stopping,
         };
         while let Ok(event) = self.events.try_recv() {
-            // The outcomes of these operations are known, so their writers still get them.
+            // The outcomes of already applied operations are still delivered to their writers.
             if let NodeEvent::Applied { outcomes, .. } = event {
                 self.pending.complete(outcomes);
             }
@@ -841,7 +841,7 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
 
 /// Opens the session of this process. The state rejects other operations of this process until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
-    /// Number of rejections after which they are logged; this takes at least 10 s.
+    /// Number of rejected attempts to open the session before they are logged; this takes at least 10 s.
     const REJECTIONS_BEFORE_LOGGING: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;

@@ -60,15 +60,15 @@ struct Operation {
 /// State of the newest attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
-    /// There is no attempt, or the newest one was rejected.
+    /// The operation has not been proposed yet, or its latest attempt was rejected.
     None,
-    /// Passed to the core in this term at this tick; no response yet.
+    /// Proposed to the raft core at the given term and tick; no response yet.
     Sent { term: Term, tick: u64 },
     /// Appended by this node as the leader of this term. It is applied in that term, or needs another attempt.
     Appended { term: Term },
 }
 
-/// An attempt that is ready to be passed to the core.
+/// A proposal attempt that is ready to be passed to the raft core.
 #[derive(Debug)]
 pub(crate) struct ReadyAttempt {
     pub(crate) id: ProposalId,

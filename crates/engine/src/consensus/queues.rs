@@ -44,7 +44,7 @@ pub(super) struct InboxLoad {
 }
 
 impl InboxLoad {
-    /// Subtracts a batch that was dequeued.
+    /// Subtracts the size of a dequeued batch from the queued bytes.
     pub(super) fn on_dequeued(&self, batch: &Batch) {
         self.bytes.fetch_sub(batch.bytes, Relaxed);
     }

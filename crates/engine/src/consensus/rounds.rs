@@ -20,7 +20,8 @@ const ROUND_WRITES_MAX: usize = 64;
 /// Maximum time that a write waits for earlier ones to be committed.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
 
-/// Minimum number of writes in a large round.
+/// Minimum number of writes for a replication round to count as large, after which the leader waits for its
+/// writers.
 const LARGE_ROUND_WRITES_MIN: usize = 8;
 
 /// Maximum time to wait for the writers of a large round to write again. The wait is otherwise twice the duration of
@@ -37,7 +38,7 @@ pub(super) struct RoundBatcher {
 
 #[derive(Clone, Copy, Debug, Default)]
 enum Phase {
-    /// No writers are expected.
+    /// The leader is waiting neither for a commit nor for more writes.
     #[default]
     Idle,
     /// `writes` are being replicated to a majority. The newest ones were appended at `since`.

@@ -9,9 +9,9 @@ use domain::naming::{Delta, Instance, Kind, Origin, Stamp};
 /// An operation on an instance that is kept alive by heartbeats.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceOperation {
-    /// The service.
+    /// The service to which the instance belongs.
     pub service: ServiceKey,
-    /// The instance.
+    /// Address and cluster of the instance.
     pub endpoint: Endpoint,
     /// The kind of operation.
     pub what: OperationKind,
@@ -22,7 +22,7 @@ pub struct InstanceOperation {
 pub enum OperationKind {
     /// Registers or updates the instance.
     Register {
-        /// Content of the instance.
+        /// The instance data to register.
         instance: Arc<Instance>,
         /// Whether the instance may receive traffic.
         healthy: bool,
@@ -69,7 +69,7 @@ pub struct Request {
     pub asked: Stamp,
     /// The highest logical timestamp that the sender knows for the instance.
     pub above: Stamp,
-    /// The operation.
+    /// The operation to execute.
     pub operation: InstanceOperation,
 }
 
@@ -78,7 +78,7 @@ pub struct Request {
 pub struct Reply {
     /// ID of the request.
     pub id: u64,
-    /// The result.
+    /// Result of the operation.
     pub done: OperationResult,
     /// The executing node and its new record of the instance, so that the forwarding node can serve the change
     /// immediately. `None` if nothing has changed.

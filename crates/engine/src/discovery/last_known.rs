@@ -25,8 +25,9 @@ use domain::naming::{Batch, Origin, Registry, Revision};
 
 /// Interval between writes on a single node.
 const SINGLE_NODE_SAVE_INTERVAL: Duration = Duration::from_millis(100);
-/// Interval between writes in a cluster. There the file is only needed if all nodes stop at the same time. A longer
-/// interval combines more changes of the same record, which saves a tenth of a registration's CPU.
+/// Interval between writes in a cluster. In a cluster the file is only needed if all nodes stop at the same
+/// time. A longer interval combines more changes of the same record, which saves a tenth of a registration's
+/// CPU.
 const CLUSTER_SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Polling interval while there are no known changes.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -54,7 +55,7 @@ pub(super) struct RecordFileWriter {
     file: Option<FrameFile>,
     /// The run of this node whose changes are in the file.
     of: Option<Origin>,
-    /// The file contains all changes of that run up to this revision.
+    /// The latest revision up to which the file contains all changes.
     known: Revision,
     /// Size of the file after the last rewrite, in bytes.
     whole_bytes: u64,
@@ -67,7 +68,7 @@ pub(super) struct RecordFileWriter {
 }
 
 impl RecordFileWriter {
-    /// Reads the changes of previous runs of `me`, which ended `away_ms` ago. Blocks.
+    /// Reads the changes saved by previous runs of this node, which was down for `away_ms`. Blocks.
     pub(super) fn open(
         path: PathBuf,
         me: Origin,
@@ -102,8 +103,8 @@ impl RecordFileWriter {
             );
             None
         });
-        // The old content stays in the file for now: it is needed again if this run ends before the clients have
-        // returned.
+        // The old content stays in the file for now: it is needed again if this run ends before the clients
+        // have registered again.
         let file = opened.filter(|_| away_ms <= DOWNTIME_MAX_MS);
         if file.is_none() {
             found.clear();
@@ -172,7 +173,8 @@ impl RecordFileWriter {
             let Some(batch) =
                 node.with_registry(|registry, _| registry.change_batch(known, CHANGES_PER_FRAME_MAX))
             else {
-                // The registry no longer remembers some removals that are missing from the file.
+                // The file is missing removals that the registry has already discarded, so it must be
+                // rewritten.
                 file = self.rewrite(node)?;
                 break;
             };

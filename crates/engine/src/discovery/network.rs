@@ -102,7 +102,7 @@ impl PendingForwards {
             }
         };
         if let Some((_, answer)) = waits {
-            // The caller may have given up.
+            // The send fails if the caller has stopped waiting.
             let _given_up = answer.send(reply.done);
         }
     }
@@ -251,7 +251,7 @@ impl Discovery {
 pub struct DiscoveryLinkService(Weak<Discovery>);
 
 impl DiscoveryLinkService {
-    /// Creates the handler for a registry.
+    /// Creates the link event handler for this node's registry.
     pub fn new(discovery: &Arc<Discovery>) -> Arc<DiscoveryLinkService> {
         Arc::new(DiscoveryLinkService(Arc::downgrade(discovery)))
     }
@@ -308,7 +308,7 @@ mod tests {
         assert_eq!(forwards.in_flight_count(), 1);
         drop(under_way);
         assert_eq!(forwards.in_flight_count(), 0);
-        // The response still arrives.
+        // The response arrives although the request was cancelled.
         let reply = Reply {
             id: 7,
             done: OperationResult::Yes,

@@ -42,7 +42,7 @@ const SEND_BATCH_DELAY: Duration = Duration::from_millis(10);
 /// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
 /// 10 s.
 const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
-/// Maximum number of buckets swept in one step after a pause.
+/// Maximum number of buckets swept in one step when the sweep has fallen behind.
 const SWEEP_BUCKETS_MAX: u64 = 16;
 /// Duration of a suspension after which other nodes may have dropped this node's records, in milliseconds.
 const SUSPENSION_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
@@ -111,7 +111,8 @@ pub struct Discovery {
     ready: AtomicBool,
     /// False while an operator has disabled the expiry of instances without heartbeats.
     expires: AtomicBool,
-    /// True if the file on disk records that clients will return after a restart, or is being updated to record it.
+    /// True if the watermark file records, or is about to record, that clients will register again after a
+    /// restart.
     marked: AtomicBool,
 }
 
@@ -145,7 +146,7 @@ impl DiscoveryState {
         if !self.distro.is_waiting_for_clients(now_ms) {
             return Readiness::Ready;
         }
-        // In a cluster, this node has restored only its own part of the records.
+        // In a cluster, this node has restored only its own records.
         if self.taken_back && self.is_single_node() {
             return Readiness::Provisional;
         }
@@ -237,16 +238,16 @@ impl Discovery {
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // This value is higher than that of every previous run, because the high-water mark was above all
-            // timestamps that those runs assigned.
+            // The boot number is higher than that of every previous run, because the high-water mark was
+            // above all timestamps that those runs assigned.
             boot: floor,
         };
         let members = BTreeSet::new();
         let mut distro = Distro::new(me, [], CLOCK_START_MS);
         let instances = parts.folder.join("instances");
         let (keeper, last_known) = RecordFileWriter::open(instances, me, away_ms, CLOCK_START_MS);
-        // New operations must rank above those of the previous run, even if the wall clock was set back in the
-        // meantime.
+        // New operations must get higher timestamps than those of the previous run, even if the wall clock
+        // was set back in the meantime.
         let clocks = Clocks {
             lists: StampClock::new(floor, CLOCK_START_MS),
             records: StampClock::new(
@@ -389,8 +390,8 @@ impl Discovery {
             let (done, record) = (OperationResult::NotHere, None);
             return Some(Reply { id, done, record });
         }
-        // The response can carry only one record. The rare operations that change several, such as a move to another
-        // cluster, return the new one; the others arrive by replication.
+        // The response can carry only one record. The rare operations that change several, such as a move to
+        // another cluster, return the new record; the other records arrive by replication.
         let place = places.into_iter().next();
         let (service, endpoint) = (
             operation.service.clone(),
@@ -507,7 +508,7 @@ impl Discovery {
         self.wake();
     }
 
-    /// Runs timers and the replication protocol soon.
+    /// Wakes the task that runs the timers and the replication protocol.
     pub(super) fn wake(&self) {
         self.changed.notify_one();
     }
@@ -638,8 +639,8 @@ impl Discovery {
             links.reset(LinkKind::Distro);
         }
         self.ready.store(false, Ordering::Release);
-        // The timestamps of instance lists must continue above all timestamps of this run, as after a restart. Those of
-        // operations continue normally.
+        // The timestamps of instance lists must continue above all timestamps of this run, as after a
+        // restart. The timestamps of operations continue normally.
         let times = shared.registry.logical_times(now_ms);
         let boot = times.lists.0;
         let me = Origin {
@@ -709,8 +710,8 @@ impl Discovery {
             }
         }
         (self.on_events)(events);
-        // The very first instance is recorded on disk, because its client will return after a restart. Otherwise the
-        // next run would immediately report the service as empty.
+        // The first registration is noted on disk, because its client will register again after a restart.
+        // Otherwise the next run would immediately report the service as empty.
         if !self.marked.load(Ordering::Relaxed) {
             self.wake();
         }

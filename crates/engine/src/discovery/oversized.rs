@@ -10,7 +10,7 @@ use domain::naming::{Registry, Stamp};
 pub const OVERSIZED_LIST_BYTES: usize = 3 << 20;
 /// Maximum number of reported services. Additional ones are ignored.
 const SERVICES_MAX: usize = 20;
-/// A service that has changed is no longer reported if no oversized list was rendered for this many sweeps.
+/// Number of sweeps without an oversized list after which a changed service is no longer reported.
 const IDLE_SWEEPS: u8 = 3;
 
 /// The services for which this node has rendered an oversized list.

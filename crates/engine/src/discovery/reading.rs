@@ -93,7 +93,8 @@ impl Discovery {
                 return None;
             }
             if known == Stamp::default() {
-                // The subscriber has received nothing from this node, but possibly a higher timestamp from another one.
+                // The subscriber has received nothing from this node, but possibly a higher timestamp from
+                // another node.
                 shared.registry.raise_stamp(self.now_ms(), service);
             }
             if seeded::is_enabled(Bug::PushedEmpty) {

@@ -58,7 +58,7 @@ impl ResponseFormat {
         }
     }
 
-    /// A service with default values in exactly the fields of this format.
+    /// An empty service response that has exactly the fields of this format.
     pub fn empty_service(self) -> wire::ServiceInfo<'static> {
         wire::ServiceInfo {
             all_ips_2x: (self != ResponseFormat::Grpc3).then_some(false),
@@ -173,8 +173,8 @@ impl RenderJob {
         }
     }
 
-    /// Renders the response. Each new subscriber raises the timestamp (`lastRefTime`), so gRPC responses share all
-    /// bytes before it.
+    /// Renders the response. Each new subscriber raises the timestamp (`lastRefTime`), so gRPC responses
+    /// share all bytes before that field.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
             RenderSource::Before(json) => json.with_rest(replace_timestamp(json.rest(), self.stamp)),
@@ -430,7 +430,7 @@ impl ResponseCache {
     }
 }
 
-/// A response without instances, for servers built with a deliberate bug.
+/// A response without instances, for bug injection in tests.
 pub(super) fn empty_response(
     registry: &Registry,
     service: &ServiceKey,

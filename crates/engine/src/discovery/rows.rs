@@ -46,7 +46,7 @@ impl RowLoadState {
     }
 }
 
-/// The read in progress, if any.
+/// Tracks the background read of naming data from the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct RowLoader {
     under_way: Option<JoinHandle<()>>,

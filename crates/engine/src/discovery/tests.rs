@@ -578,14 +578,14 @@ async fn single_node_restores_records_after_restart() {
         };
         assert_eq!(node.readiness(), Readiness::Provisional);
         assert_eq!(listed_count(&node).await, Ok(3));
-        // One instance keeps sending light heartbeats, one is deregistered, and one never returns.
+        // One instance keeps sending light heartbeats, one is deregistered, and one never reconnects.
         let beaten = node.execute(operation(OperationKind::Beat { full: None }));
         assert_eq!(beaten, OperationResult::Beat { interval_ms: 5_000 });
         let mut gone = operation(OperationKind::Deregister);
         gone.endpoint = Endpoint::new("10.0.0.1", 81, "");
         node.execute(gone);
         assert_eq!(listed_count(&node).await, Ok(2));
-        // The node is killed again before the clients had time to return.
+        // The node is killed again before the clients had time to register again.
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
@@ -610,7 +610,7 @@ async fn single_node_restores_records_after_restart() {
     }
 }
 
-/// Identifies the file that the name refers to. Each rewrite creates another one.
+/// The inode of the record file. Each rewrite changes it.
 #[cfg(unix)]
 fn inode(dir: &std::path::Path) -> u64 {
     use std::os::unix::fs::MetadataExt as _;

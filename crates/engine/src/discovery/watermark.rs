@@ -105,7 +105,7 @@ impl StampWatermark {
     /// Lowers the high-water mark to the last timestamp at the end of a run. Otherwise every graceful restart would
     /// move the clock further ahead of the wall clock. Blocks.
     pub(super) fn release_unused(&mut self, known: RestartInfo) {
-        // The clients may have been disconnected already. They return after the restart.
+        // The clients may have been disconnected already. They register again after the restart.
         let in_use = known.in_use || self.stored.in_use;
         self.write(known.lists_ms + 1, RestartInfo { in_use, ..known });
     }

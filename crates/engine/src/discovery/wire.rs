@@ -396,7 +396,7 @@ fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta)
         }
         Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
             if owner != Owner::Beats {
-                return Err(WireError::Impossible("tombstone owned by a connection"));
+                return Err(WireError::Impossible("a tombstone must not be owned by a connection"));
             }
             Some(Body::Tombstone { keep_ms })
         }
@@ -427,7 +427,7 @@ fn instance_to_wire(instance: &Instance) -> pb::Instance {
 
 fn instance_from_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     if !instance.weight.is_finite() {
-        return Err(WireError::Impossible("weight is not a finite number"));
+        return Err(WireError::Impossible("instance weight is not a finite number"));
     }
     let pairs = instance.metadata.into_iter();
     Ok(Instance {

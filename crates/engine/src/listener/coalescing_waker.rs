@@ -61,7 +61,8 @@ impl Wake for CoalescingWaker {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        // If the task is running, it sees this flag. If it was woken before, it has not run since then.
+        // Only a parked task needs a wake-up: a running task sees the flag, and an already woken task is
+        // still scheduled.
         if self.state.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
             let task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
             task.wake_by_ref();

@@ -159,7 +159,7 @@ impl ConnectionHandle {
 
     /// Returns and clears the pending commands.
     pub(super) fn take_commands(&self) -> ConnectionCommands {
-        // Usually there are none, and a load is cheaper than a swap.
+        // Usually no command is pending, and a load is cheaper than a swap.
         if self.orders.load(Ordering::Acquire) == 0 {
             return ConnectionCommands(0);
         }

@@ -52,7 +52,8 @@ pub(super) struct ConnectionTask {
     own: Arc<CoalescingWaker>,
     /// Counts the requests being handled: each holds a clone. A semaphore would need a lock twice per request.
     tasks: Arc<()>,
-    /// Whether only peers may use this connection, because it belongs to the reserve or clients are being disconnected.
+    /// Whether only peers may use this connection, because it uses a slot reserved for peers or clients are
+    /// being disconnected.
     reserved: bool,
     /// Whether the connection exceeds the client connection limit and this was not counted yet.
     beyond_limit: bool,
@@ -281,7 +282,7 @@ impl ConnectionTask {
         let mut standing = visit.auth_state();
         self.standing = Some(standing.clone());
         let line = self.line.clone();
-        // The task exits when the sender of the changes is dropped, which this connection owns.
+        // The task exits when the connection is dropped, because the connection owns the channel's sender.
         drop(self.server.network.spawn(async move {
             while standing.changed().await.is_ok() {
                 line.send_command(ConnectionCommand::LookAtStanding);

@@ -47,7 +47,7 @@ mod tests {
 
     /// For one minute, twice as many clients arrive as the node can serve.
     #[test]
-    fn storm_serves_newest_connections_and_expires_others() {
+    fn connection_storm_serves_newest_first_and_expires_oldest() {
         let (mut arrivals, start) = (HandshakeQueue::new(), crate::clock::now());
         let mut closed = 0;
         for turn in 0..600 {

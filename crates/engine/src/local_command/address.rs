@@ -18,11 +18,12 @@ pub struct NodeAddress {
     pub http: SocketAddr,
     /// The gRPC port.
     pub grpc_port: u16,
-    /// ID of the process that wrote the file. An older version leaves the file of its predecessor in place.
+    /// ID of the process that wrote the file. The file may be stale, because older server versions do not
+    /// update it.
     pid: u32,
 }
 
-/// The state of the node of a data directory.
+/// Whether a node is running on a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LocalNode {
     /// The node is listening at this address.

@@ -52,12 +52,12 @@ pub struct Dns {
 }
 
 impl Dns {
-    /// Counts a message over UDP.
+    /// Counts a DNS message received over UDP.
     pub fn count_udp(&self, outcome: DnsOutcome) {
         self.udp[outcome as usize].fetch_add(1, Relaxed);
     }
 
-    /// Counts a message over TCP.
+    /// Counts a DNS message received over TCP.
     pub fn count_tcp(&self, outcome: DnsOutcome) {
         self.tcp[outcome as usize].fetch_add(1, Relaxed);
     }

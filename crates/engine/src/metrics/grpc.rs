@@ -26,8 +26,8 @@ pub struct Grpc {
     pub kept_out: AtomicU64,
     /// Client connections closed because they used TLS without the required client certificate.
     pub uncertified: AtomicU64,
-    /// Connections closed because the client did not use HTTP/2 (or a TLS version that this node supports), or did not
-    /// begin in time.
+    /// Connections closed because the client did not use HTTP/2 (or a TLS version that this node supports),
+    /// or timed out before sending the HTTP/2 preface.
     pub not_http2: AtomicU64,
     /// Connections that could not be accepted because of an OS error.
     pub accept_errors: AtomicU64,

@@ -85,12 +85,11 @@ families! {
     RAFT_DURABLE = Gauge "rnacos_raft_durable_index" "Index of the last log entry persisted on this node.";
     RAFT_COMMITTED = Gauge "rnacos_raft_committed_index" "Index of the last log entry that this node knows to be committed.";
     RAFT_APPLIED = Gauge "rnacos_raft_applied_index" "Index of the last log entry that this node has applied.";
-    RAFT_BASE = Gauge "rnacos_raft_base_index" "Index before the first log entry that this node still has.";
+    RAFT_BASE = Gauge "rnacos_raft_base_index" "Index of the last log entry that this node has removed by compaction.";
     RAFT_UNCOMMITTED = Gauge "rnacos_raft_uncommitted_bytes" "Bytes of log entries that this leader has appended but not yet committed.";
     RAFT_MEMBERS = Gauge "rnacos_raft_members" "Members of the cluster, by kind.";
     REPLICA_STATE = Gauge "rnacos_replica_state" "1 for the state of this node: starting, current, lagging or isolated.";
-    CLOCK_MISMATCH = Gauge "rnacos_clock_mismatch" "1: the clock of this node differs from that of a member by more than 60 s, and no majority agrees. 2: it \
-         differs that much from a majority. Otherwise 0.";
+    CLOCK_MISMATCH = Gauge "rnacos_clock_mismatch" "Clock skew of this node. 1: more than 60 s from a member, and no majority agrees on the time. 2: more than 60 s from a majority. Otherwise 0.";
     RAFT_SUSPECT = Gauge "rnacos_raft_suspect" "1 while this node may have lost part of its log. It does not count toward a quorum during that time.";
     RAFT_CONFLICT = Gauge "rnacos_raft_conflict" "1 while this node has committed entries that the leader does not have. See the server log for details.";
     RAFT_ELECTIONS = Counter "rnacos_raft_elections_total" "Elections this node has started.";
@@ -140,7 +139,7 @@ families! {
     LOG_BATCH = Histogram "rnacos_log_batch_entries" "Log entries in one synced batch.";
     LOG_ENTRIES = Counter "rnacos_log_entries_total" "Log entries written and synced.";
     LOG_BYTES = Counter "rnacos_log_bytes_total" "Bytes of log entries written and synced.";
-    LOG_MARKS = Counter "rnacos_log_mark_writes_total" "Writes of the mark file, which records how far the log is synced.";
+    LOG_MARKS = Counter "rnacos_log_mark_writes_total" "Writes to the `mark` file, which records the last synced position of the raft log.";
     BACKUP_TIME = Gauge "rnacos_backup_last_success_timestamp_seconds" "Unix time at which the last successful scheduled backup of this node started (RNACOS_BACKUP_DIR). 0: none \
          yet. NaN: scheduled backups are disabled.";
     FOLLOW_LAG = Gauge "rnacos_follow_lag_seconds" "Time since the last full comparison of this cluster with the remote registry. NaN: sync is not configured, \
@@ -168,14 +167,14 @@ families! {
     NAMING_KEPT = Gauge "rnacos_naming_kept_instances" "Instances that this node retains after their proxy has failed, until their clients register again \
          (RNACOS_NAMING_KEEP_LOST).";
     NAMING_COPIES = Gauge "rnacos_naming_copies" "Instance records replicated from other nodes.";
-    NAMING_ANSWER_BYTES = Gauge "rnacos_naming_answer_bytes" "Bytes of cached service lists.";
+    NAMING_ANSWER_BYTES = Gauge "rnacos_naming_answer_bytes" "Bytes of cached instance list responses.";
     NAMING_WIDE_LIST = Gauge "rnacos_naming_wide_list_bytes" "Size of each instance list of 3 MiB or more that clients of this node have read, by namespace and service.";
     NAMING_UDP = Gauge "rnacos_naming_udp_subscriptions" "Subscriptions of clients that are notified over UDP.";
     NAMING_FORWARDED = Gauge "rnacos_naming_forwarded_in_flight" "HTTP writes being forwarded to the node that is responsible for the service.";
-    DISTRO_PEERS = Gauge "rnacos_distro_peers" "Nodes with which this node exchanges instances.";
+    DISTRO_PEERS = Gauge "rnacos_distro_peers" "Peers with which this node replicates instances.";
     DISTRO_BEHIND = Gauge "rnacos_distro_unconfirmed" "Instance changes on this node that the slowest peer has not acknowledged.";
     DISTRO_ABSENT = Gauge "rnacos_distro_absent_origins" "Unreachable nodes whose instance records are still kept.";
-    PUSH_WAITING = Gauge "rnacos_config_listeners_waiting" "Clients waiting for config changes: long polls, and gRPC connections that have listened or are expected to.";
+    PUSH_WAITING = Gauge "rnacos_config_listeners_waiting" "Clients waiting for config changes: long polls, and gRPC connections that have added a listener or are expected to add one.";
     PUSH_KEYS = Gauge "rnacos_config_listened_keys" "Configs with at least one listener on this node.";
     PUSH_WATCHES = Gauge "rnacos_config_watches" "Config watches: one per waiting client and config that it listens to.";
     PUSH_NOTIFICATIONS = Counter "rnacos_config_notifications_total" "Config change notifications sent to listeners, one per changed config.";
@@ -186,15 +185,15 @@ families! {
     NAMING_SUBSCRIPTIONS = Gauge "rnacos_naming_subscriptions" "Service subscriptions: one per client and service.";
     NAMING_PUSHES = Counter "rnacos_naming_pushes_total" "Service pushes to subscribers, by result. Failed pushes are retried.";
     NAMING_SUBSCRIBERS_REFUSED = Counter "rnacos_naming_subscriptions_refused_total" "Subscriptions rejected because the limit was reached.";
-    NAMING_PUSH_DELAY = Histogram "rnacos_naming_push_delay_seconds" "Time from a service change on this node to its push.";
-    NAMING_PUSH_COST = Histogram "rnacos_naming_push_cost_seconds" "Time from the push of a service to its acknowledgement.";
+    NAMING_PUSH_DELAY = Histogram "rnacos_naming_push_delay_seconds" "Time from a service change on this node to pushing it to a subscriber.";
+    NAMING_PUSH_COST = Histogram "rnacos_naming_push_cost_seconds" "Time from pushing a service change to receiving the acknowledgement.";
     DNS_QUESTIONS = Counter "rnacos_dns_questions_total" "Messages received on the DNS port, by `transport` and `result`. docs/reference/dns.md explains the results.";
     DNS_CONNECTIONS = Gauge "rnacos_dns_connections" "Open TCP connections to the DNS port.";
     DNS_EVICTED = Counter "rnacos_dns_connections_evicted_total" "TCP connections to the DNS port that were evicted to accept new ones.";
     NACOS_MONITOR = Gauge "nacos_monitor" "Metrics of this node under their Nacos names (labels `module` and `name`), for Nacos dashboards.";
     NACOS_CONFIG_SUBSCRIBER = Gauge "nacos_config_subscriber" "Clients of this node that listen to configs, as in Nacos: by long polls (`version=\"v1\"`) or over gRPC (`v2`).";
-    NACOS_HTTP = Summary "http_server_requests_seconds" "Completed HTTP requests, by route, as in Nacos.";
-    NACOS_GRPC = Summary "grpc_server_requests_seconds" "Completed unary gRPC requests, by type, as in Nacos.";
+    NACOS_HTTP = Summary "http_server_requests_seconds" "Completed HTTP requests, by route, under the Nacos metric name.";
+    NACOS_GRPC = Summary "grpc_server_requests_seconds" "Completed unary gRPC requests, by type, under the Nacos metric name.";
     PROCESS_CPU = Counter "process_cpu_seconds_total" "User and system CPU time.";
     PROCESS_RSS = Gauge "process_resident_memory_bytes" "Resident memory.";
     PROCESS_VSIZE = Gauge "process_virtual_memory_bytes" "Virtual memory.";

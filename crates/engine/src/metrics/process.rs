@@ -150,7 +150,8 @@ impl Stat {
         Stat::parse(&read_kernel_file("/proc/self/stat")?)
     }
 
-    /// proc(5) counts fields from 1. The second one is the name in parentheses, which may contain spaces.
+    /// Parses the stat line of a process. proc(5) numbers the fields from 1; field 2 is the name in
+    /// parentheses, which may contain spaces.
     fn parse(text: &str) -> Option<Stat> {
         let (_, rest) = text.rsplit_once(") ")?;
         let fields: Vec<&str> = rest.split(' ').collect();

@@ -8,7 +8,7 @@ use super::names::{Family, Kind};
 /// Name and value of a label.
 pub type Label<'a> = (&'a str, &'a str);
 
-/// A page of metrics that is being written.
+/// Builder for a metrics response in the Prometheus text format.
 #[derive(Debug, Default)]
 pub struct Page {
     text: String,

@@ -36,12 +36,12 @@ pub fn set_quick_ack(_: &SockRef<'_>) {}
 pub enum RenameWatcher {}
 
 impl RenameWatcher {
-    /// Always fails.
+    /// Always fails: this OS has no inotify.
     pub fn new(_: &Path) -> io::Result<RenameWatcher> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Cannot be called.
+    /// Unreachable: no value of this type can exist.
     pub fn wait(&self, _: Duration) -> io::Result<()> {
         match *self {}
     }

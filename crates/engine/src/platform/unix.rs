@@ -85,7 +85,7 @@ pub fn raise_open_file_limit() {
     let _given = setrlimit(Resource::Nofile, Rlimit { current, maximum });
 }
 
-/// Lets a restarted server listen before the connections of its predecessor have timed out.
+/// Lets a restarted server listen before the connections of the previous process have timed out.
 ///
 /// # Errors
 /// The socket option could not be set.
@@ -117,12 +117,12 @@ impl FileStamp {
     }
 }
 
-/// The path with these bytes, which come from [`OsStr::as_encoded_bytes`].
+/// Converts bytes from [`OsStr::as_encoded_bytes`] back to a path.
 pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
     OsStr::from_bytes(bytes).into()
 }
 
-/// Opens the file that is locked in order to lock a directory.
+/// Opens the file handle used to lock a directory.
 ///
 /// # Errors
 /// The file cannot be opened.

@@ -41,7 +41,7 @@ impl StopSignals {
 pub struct HangupSignal;
 
 impl HangupSignal {
-    /// Does nothing.
+    /// Does nothing: Windows has no SIGHUP.
     pub fn listen() -> io::Result<HangupSignal> {
         Ok(HangupSignal)
     }
@@ -86,7 +86,7 @@ impl FileStamp {
     }
 }
 
-/// The path with these bytes, which are UTF-8 for every valid name.
+/// Converts bytes to a path. They are UTF-8 for every valid file name.
 pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
     String::from_utf8_lossy(bytes).into_owned().into()
 }
@@ -120,7 +120,7 @@ pub fn set_executable(_: &Path, _: bool) -> io::Result<()> {
 
 /// Runs a user-supplied command line through `cmd`, with a file as its last argument.
 pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
-    // With `/S`, `cmd` removes only the outer quotes. A path cannot contain any.
+    // With `/S`, `cmd` removes only the outer quotes. A path cannot contain quotes.
     let line = format!("/D /S /C \"{command} \"{}\"\"", file.display());
     Command::new("cmd").raw_arg(line).status()
 }

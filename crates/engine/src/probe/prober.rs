@@ -42,7 +42,7 @@ pub struct Prober {
 }
 
 impl Prober {
-    /// Uses the same timeouts as Nacos.
+    /// Creates a prober with the same timeouts as Nacos.
     pub fn new(guard: AddressGuard) -> Prober {
         Prober {
             guard,

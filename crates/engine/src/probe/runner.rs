@@ -173,7 +173,8 @@ impl Probes {
                 () = self.changed.notified() => {}
                 Some(done) = work.asking.join_next() => match done {
                     Ok((probe, found)) => self.handle_result(&mut work, probe, found),
-                    // A bug: the instance is not checked again until the settings of its cluster change.
+                    // The check panicked, which is a bug. The instance is not checked again until the
+                    // settings of its cluster change.
                     Err(error) => tracing::error!(
                         %error,
                         "health check panicked: the instance will not be checked until its cluster settings change"
@@ -204,7 +205,7 @@ impl Probes {
         }
         let full = work.asking.len() >= CONCURRENT_CHECKS_MAX;
         match plan.next_due_ms() {
-            // At the limit, the end of any check triggers the next call.
+            // At the concurrency limit, this function runs again as soon as any check completes.
             Some(due_ms) if !full => self.began + Duration::from_millis(due_ms),
             _ => clock::now() + IDLE_POLL_INTERVAL,
         }
@@ -261,7 +262,7 @@ impl Probes {
     }
 }
 
-/// Completes when the report in progress does; never if there is none.
+/// Waits for the health report in progress. Never completes if there is none.
 async fn wait_for_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
     match reporting {
         Some(reporting) => reporting.await,

@@ -1,4 +1,4 @@
-//! Schedule and results of health checks, as a plain value without a clock.
+//! Schedule and results of health checks. Does not read the clock.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -72,7 +72,7 @@ pub enum ProbeResult {
 /// A check that is due.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {
-    /// The instance.
+    /// The instance to check.
     pub place: InstanceKey,
     /// Port to contact.
     pub port: u16,
@@ -186,7 +186,8 @@ impl ProbeSchedule {
                 };
                 if let Some(known) = self.instances.get_mut(&place) {
                     if set.healthy != known.healthy && set.healthy != known.equal.0 {
-                        // The health does not come from a check: the instance was registered again. Counting restarts.
+                        // The health was set by a new registration, not by a check, so the count of
+                        // consecutive results restarts.
                         known.equal.1 = 0;
                     }
                     known.healthy = set.healthy;
@@ -284,7 +285,7 @@ impl ProbeSchedule {
         }
     }
 
-    /// When the next check is due. It may turn out to be outdated by then.
+    /// When the next check is due. That check may have become stale by then.
     pub fn next_due_ms(&self) -> Option<u64> {
         self.due.keys().next().map(|(at_ms, _)| *at_ms)
     }
@@ -353,7 +354,8 @@ impl ProbeSchedule {
         let is_change = sure && asked && checked.healthy != well;
         let at_ms = now_ms + checked.normal_ms;
         self.schedule_check(at_ms, probe.place.clone());
-        // Returned with every later result until the replicated state has changed, because a proposal may fail.
+        // The change is returned with every later result until the replicated state has changed, because a
+        // proposal may fail.
         is_change.then_some((probe.place, well))
     }
 
@@ -410,7 +412,7 @@ mod tests {
         }
     }
 
-    /// The next check, whenever it is due.
+    /// Takes the next scheduled check, regardless of its due time.
     fn next(plan: &mut ProbeSchedule) -> (u64, Probe) {
         let at_ms = plan.next_due_ms().expect("something is due");
         (at_ms, plan.take_due(at_ms, |_| true).expect("it is due"))

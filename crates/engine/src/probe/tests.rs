@@ -98,7 +98,7 @@ async fn http_server(status: Arc<AtomicU16>, asked: Arc<AtomicUsize>, shutdown: 
 /// This timeout is long enough not to expire because of that.
 const TEN_YEAR_TIMEOUT: Duration = Duration::from_secs(10 * 365 * 86_400);
 
-/// Waits in virtual time; fails if nothing happens in many years of it.
+/// Waits for the next health report; fails after many years of virtual time.
 async fn next_health_report(reported: &mut HealthReports) -> (u16, bool) {
     let reported = tokio::time::timeout(TEN_YEAR_TIMEOUT, reported.recv()).await;
     reported.expect("something is told").expect("the checks run")

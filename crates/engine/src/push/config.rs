@@ -36,11 +36,11 @@ pub struct TooManyWatches;
 #[derive(Debug, Default)]
 pub struct ConfigPush {
     shared: Mutex<ConfigListeners>,
-    /// Wakes the pusher.
+    /// Wakes the task that notifies listeners.
     changed: Notify,
     /// Sequence number of the last change that a [`NewClient`] must be notified of.
     newcomers: watch::Sender<u64>,
-    /// Counters.
+    /// Metrics of config notifications.
     pub metrics: Push,
     /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ConfigKey>>,
@@ -60,7 +60,7 @@ pub(super) struct ConfigListeners {
     reloaded: Option<Instant>,
 }
 
-/// The changes of a config since the pusher last processed it.
+/// The changes of a config since the push task last processed it.
 #[derive(Debug)]
 struct DueChange {
     /// Time of the first change.
@@ -92,7 +92,8 @@ impl DueChange {
 }
 
 impl ConfigPush {
-    /// Creates an instance without watches. Listeners that exceed the capacity are rejected ([`Listeners::has_capacity`]).
+    /// Creates the config notifier, without watches. Listeners that exceed the capacity are rejected
+    /// ([`Listeners::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
         let push = ConfigPush::default();
         push.lock().listeners = Listeners::new(capacity);
@@ -521,7 +522,7 @@ mod tests {
             .iter_mut()
             .map(|watch| (0..).take_while(|number| add(watch, *number)).count())
             .collect();
-        // The first gets a fifth of the total, the second a fifth of the rest, and so on.
+        // The first client gets a fifth of the budget, the second a fifth of the rest, and so on.
         assert!(
             taken[0] * 5 * (128 << 10) >= WATCH_BYTES_MIN * 9 / 10,
             "{taken:?}"

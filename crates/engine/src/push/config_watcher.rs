@@ -102,7 +102,7 @@ impl ConfigWatcher {
         self.marks.mark_all(since);
     }
 
-    /// Same as [`DirtyMarks::wait_for_changes`].
+    /// Waits until a watched config changes, and takes the dirty marks.
     ///
     /// # Cancel safety
     /// Same as [`DirtyMarks::wait_for_changes`].

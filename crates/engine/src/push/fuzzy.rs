@@ -43,7 +43,7 @@ pub struct FuzzyWatcherChanges<K> {
     pub keys: BTreeSet<K>,
     /// True if all names have to be compared, because the state was replaced.
     pub everything: bool,
-    /// True if the client's own request has to be processed.
+    /// True if the client has sent a new request that has to be processed.
     pub nudged: bool,
 }
 

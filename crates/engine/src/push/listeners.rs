@@ -6,7 +6,7 @@
 //! ```text
 //!  by_name ──▶ keys[k]     { name,  watches[position] = (w, slot) }
 //!                                     ▲
-//!                                     ▼ each stores the place of the other
+//!                                     ▼ each stores the position of the other
 //!              watchers[w] { owner, watches[slot]     = (k, position) }
 //! ```
 //!
@@ -25,8 +25,9 @@ use slab::Slab;
 use crate::capacity::{Capacity, WatchKind};
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 
-/// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and the
-/// connection's own data. Tables that have just doubled take nearly this much (`loadtest capacity`).
+/// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and
+/// the connection's own data. Hash tables that have just doubled in capacity take nearly this much
+/// (`loadtest capacity`).
 pub const WATCH_BYTES: usize = 200;
 
 /// A name that can be watched.
@@ -106,7 +107,8 @@ fn index_to_u32(index: usize) -> u32 {
 struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
-    /// Memory of these watches if no other watcher shared their names, see [`Listeners::sole_watch_bytes`].
+    /// Memory of this watcher's watches if no other watcher shared their names, see
+    /// [`Listeners::sole_watch_bytes`].
     cost_bytes: usize,
 }
 
@@ -170,7 +172,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         let of_watcher = &mut self.watchers[watcher.0];
         let count = of_watcher.watches.len();
         if count == of_watcher.watches.capacity() {
-            // Doubling would leave up to half of the memory unused.
+            // Doubling the capacity would leave up to half of the memory unused.
             of_watcher.watches.reserve_exact(count / 4 + 4);
         }
         let slot = Slot(of_watcher.watches.insert(Watch {
@@ -250,8 +252,8 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
 
-    /// At most `max` watches of a name before position `below` of its list, and the position for the next call; 0 if
-    /// there are no more.
+    /// Returns a page of a name's watches: at most `max`, before position `below`. Also returns the position
+    /// for the next call, which is 0 after the last page.
     pub fn watches_before_position(
         &self,
         name: &K,
@@ -279,7 +281,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         }
     }
 
-    /// All watchers.
+    /// Iterates over the data of all watchers.
     pub fn owners(&self) -> impl Iterator<Item = (WatcherId, &T)> {
         self.watchers
             .iter()

@@ -17,7 +17,7 @@ pub struct DirtyMarks<K> {
 /// Items that have to be checked again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkedItems<K> {
-    /// The items.
+    /// The items that are marked dirty.
     pub which: ItemSelection<K>,
     /// Time of the oldest change.
     pub since: Instant,
@@ -28,7 +28,7 @@ pub struct MarkedItems<K> {
 pub enum ItemSelection<K> {
     /// All items.
     All,
-    /// These items.
+    /// Only the listed items.
     Some(BTreeSet<K>),
 }
 
@@ -42,7 +42,7 @@ impl<K> Default for DirtyMarks<K> {
 }
 
 impl<K: Ord> DirtyMarks<K> {
-    /// Marks an item.
+    /// Marks an item as dirty.
     pub fn mark(&self, what: K, since: Instant) {
         let mut marks = self.lock();
         let due = marks.get_or_insert_with(|| MarkedItems {
@@ -57,7 +57,7 @@ impl<K: Ord> DirtyMarks<K> {
         self.woken.notify_one();
     }
 
-    /// Marks all items.
+    /// Marks all items as dirty.
     pub fn mark_all(&self, since: Instant) {
         let mut marks = self.lock();
         let since = marks.as_ref().map_or(since, |due| due.since.min(since));
@@ -83,7 +83,7 @@ impl<K: Ord> DirtyMarks<K> {
         }
     }
 
-    /// Takes the marks that are set.
+    /// Returns and clears the dirty marks.
     pub fn take(&self) -> Option<MarkedItems<K>> {
         self.lock().take()
     }
@@ -122,7 +122,8 @@ mod tests {
                 since: early
             }
         );
-        // The stored notification of marks that were already taken wakes the task once, which callers do not notice.
+        // A leftover notification for marks that were already taken causes one spurious wake-up, which
+        // callers do not see.
         let nothing = tokio::time::timeout(Duration::from_secs(60), marks.wait_for_changes()).await;
         assert!(nothing.is_err());
     }

@@ -3,7 +3,7 @@
 //! ```text
 //!  under the registry's lock      pusher task                          a client's task
 //!  on_events ──▶ Pacing ────────▶ marks, a few at a time ────────────▶ Marks ──▶ renders, sends, waits
-//!   (a note)    (when)            (once per subscriber)                           for its acknowledgement
+//!   (record)    (schedule)         (once per subscriber)                           for its acknowledgement
 //! ```
 
 use std::collections::HashMap;
@@ -66,9 +66,9 @@ pub struct NamingWatcher {
 #[derive(Debug, Default)]
 pub struct NamingPush {
     shared: Mutex<ServiceSubscriptions>,
-    /// Wakes the pusher.
+    /// Wakes the task that notifies subscribers.
     changed: Notify,
-    /// Counters.
+    /// Metrics of service pushes.
     pub metrics: Counters,
     /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ServiceKey>>,
@@ -84,8 +84,8 @@ struct ServiceSubscriptions {
 }
 
 impl NamingPush {
-    /// Creates an instance without subscriptions. Subscriptions that exceed the capacity are rejected
-    /// ([`Listeners::has_capacity`]).
+    /// Creates the service notifier, without subscriptions. Subscriptions that exceed the capacity are
+    /// rejected ([`Listeners::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<NamingPush> {
         let push = NamingPush::default();
         push.lock().listeners = Listeners::new(capacity);
@@ -258,7 +258,7 @@ impl NamingWatch {
         &self.watcher
     }
 
-    /// The pusher that owns these subscriptions.
+    /// The [`NamingPush`] that owns these subscriptions.
     pub fn push(&self) -> &Arc<NamingPush> {
         &self.push
     }

@@ -4,8 +4,8 @@
 //!            mark                 take                  acked
 //!  (nothing) ─────▶ ready ───────────────────▶ sent ───────────▶ (nothing)
 //!                     ▲                        │  ▲ │   acked, marked meanwhile
-//!                     │      rest is over      │  └─┼──────────▶ ready
-//!                     └──── resting ◀──────────┘    │
+//!                     │    retry delay over    │  └─┼──────────▶ ready
+//!                     └──── backoff ◀──────────┘    │
 //!                                    failed         └ a mark while sent is remembered
 //! ```
 //!
@@ -25,7 +25,7 @@ use tokio::time::Instant;
 /// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
 pub(super) const OUTSTANDING_MAX: usize = 256;
 
-/// An empty outbox retains capacity for this many subjects.
+/// An empty outbox retains capacity for this many pending pushes.
 const RETAINED_CAPACITY: usize = 4;
 
 /// Retry policy for failed pushes (nacos-protocol.md, "Pushes").
@@ -65,9 +65,9 @@ pub struct Outbox<K> {
     subjects: HashMap<K, PendingPush>,
     /// Subjects (such as configs) in state `Ready`, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
-    /// Subjects that are waiting for a retry (state `Resting`), ordered by retry time. Contains each exactly once.
+    /// Keys whose push is waiting for a retry, ordered by retry time. Contains each exactly once.
     resting: BTreeSet<(Instant, K)>,
-    /// Number of subjects in state `Sent`.
+    /// Number of pushes that were sent and not yet acknowledged.
     outstanding: usize,
     /// Number of retries since the last [`Outbox::take_retries`].
     retried: u64,
@@ -125,7 +125,7 @@ impl<K> Outbox<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
-    /// Records that the client must be notified of a subject.
+    /// Queues a push for a config or service.
     pub fn mark_pending(&mut self, subject: K, since: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -168,8 +168,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         std::mem::take(&mut self.retried)
     }
 
-    /// Records that the client must be notified of a subject, but not before `until`. A subject that is already pending
-    /// is left unchanged.
+    /// Queues a push that must not be sent before `until`. Does nothing if a push for the key is already
+    /// pending.
     pub fn mark_pending_after_delay(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -187,8 +187,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Records that the client has acknowledged a push. Returns false if the subject has changed in the meantime and
-    /// must be sent again.
+    /// Records that the client has acknowledged a push. Returns false if the config or service has changed in
+    /// the meantime and must be sent again.
     pub fn on_ack(&mut self, subject: &K) -> bool {
         let Some(found) = self.subjects.get_mut(subject) else {
             return true;
@@ -231,7 +231,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Removes a subject whose push is unacknowledged. The push no longer counts towards the limit.
+    /// Cancels an unacknowledged push, so that it no longer counts towards the limit.
     pub fn cancel_sent_push(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
             && let State::Sent { .. } = found.state
@@ -241,8 +241,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// A client may be notified of everything that it watches in one burst, and then of little for days. The memory for
-    /// many subjects is therefore released when the last one is removed.
+    /// Removes a pending push. The outbox shrinks when it becomes empty, because a client may get one large
+    /// burst of pushes and then few for days.
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
         if self.subjects.is_empty() && self.subjects.capacity() > RETAINED_CAPACITY {
@@ -251,7 +251,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Makes the subjects whose retry delay has elapsed ready to send.
+    /// Makes the pushes whose retry delay has elapsed ready to send.
     pub fn release_due_retries(&mut self, now: Instant) {
         while let Some((until, _)) = self.resting.first()
             && *until <= now
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_push_per_subject_in_flight_and_last_change_is_sent() {
+    async fn one_push_per_key_is_in_flight_and_last_change_is_sent() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_secs(1);
         outbox.mark_pending(1, now);
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn deferred_push_waits_and_blocks_no_other() {
+    async fn deferred_push_does_not_block_other_pushes() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_millis(20);
         outbox.mark_pending_after_delay(1, now, later);
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn dropped_subject_is_not_retried_and_can_be_marked_again() {
+    async fn cancelled_push_is_not_retried_and_can_be_queued_again() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         outbox.mark_pending(1, now);
         assert_eq!(drain(&mut outbox), [1]);

@@ -2,8 +2,8 @@
 //! if notifying them is expensive.
 //!
 //! ```text
-//!           mark            take                told                window over
-//!  (quiet) ─────▶ due now ───────▶ being told ───────▶ in its window ───────────▶ (quiet)
+//!           mark            take                sent                window over
+//!  (quiet) ─────▶ due now ───────▶ being sent ───────▶ in its window ───────────▶ (quiet)
 //!                    ▲                                   │ marked meanwhile
 //!                    └───────────────────────────────────┘ (when the window is over)
 //! ```
@@ -18,14 +18,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum length of a window for ordinary amounts of data. Nacos merges changes over the same interval.
+/// Maximum length of a coalescing window for ordinary amounts of data. Nacos merges changes over the same
+/// interval.
 const WINDOW_MAX: Duration = Duration::from_millis(500);
-/// Maximum length of a window for large amounts of data. (A thousand subscribers of a thousand instances receive 340 MB
-/// each time.)
+/// Maximum length of a coalescing window for large amounts of data. (A thousand subscribers of a thousand
+/// instances receive 340 MB each time.)
 const LARGE_PUSH_WINDOW_MAX: Duration = Duration::from_secs(1);
 /// Above this number of bytes for all subscribers together, [`LARGE_PUSH_WINDOW_MAX`] applies.
 const LARGE_PUSH_BYTES: u64 = 64 << 20;
-/// Minimum length of a window. It reduces the load on SDKs, which compare all instances after each push.
+/// Minimum length of a coalescing window. It reduces the load on SDKs, which compare all instances after each
+/// push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
 /// Cost of notifying one subscriber, excluding the per-byte cost (`docs/reference/benchmarks.md`).
 const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
@@ -50,11 +52,11 @@ pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
     Duration::from_nanos(cost_ns).clamp(WINDOW_MIN, max)
 }
 
-/// Changed subjects and their scheduled send times. Does not read the clock.
+/// Changed services and their scheduled send times. Does not read the clock.
 #[derive(Debug)]
 pub struct Pacing<K> {
     subjects: HashMap<K, PacingWindow>,
-    /// Next deadline of each subject. Contains each exactly once.
+    /// Next deadline of each service. Contains each exactly once.
     timers: BTreeSet<(Instant, K)>,
 }
 
@@ -87,7 +89,7 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         }
     }
 
-    /// Takes the subjects to send now, with the time of the oldest change of each. The caller must then call
+    /// Takes the services to push now, with the time of the oldest change of each. The caller must then call
     /// [`Pacing::record_sent`] for each.
     pub fn take(&mut self, now: Instant) -> Vec<(K, Instant)> {
         let mut due = Vec::new();
@@ -107,7 +109,7 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         due
     }
 
-    /// Records that the subject was sent; later changes wait until the given time.
+    /// Records that the service was pushed; later changes wait until the given time.
     pub fn record_sent(&mut self, subject: K, until: Instant) {
         if self.subjects.contains_key(&subject) {
             self.timers.insert((until, subject));
@@ -119,12 +121,12 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// Number of subjects that are pending or whose window is still open.
+    /// Number of services that have a pending push or an open coalescing window.
     pub fn len(&self) -> usize {
         self.subjects.len()
     }
 
-    /// True if no subject is pending or has an open window.
+    /// True if no service has a pending push or an open coalescing window.
     pub fn is_empty(&self) -> bool {
         self.subjects.is_empty()
     }

@@ -41,7 +41,7 @@ enum PatternPart {
     Prefix(Box<str>),
     Suffix(Box<str>),
     Contains(Box<str>),
-    /// Wildcards only in the middle. Such a pattern matches nothing, as in the Java server.
+    /// Wildcards only in the middle. Such a pattern matches nothing, as in Nacos.
     Nothing,
 }
 
@@ -145,7 +145,7 @@ enum MatchState<K> {
         /// Names created or deleted since the search began. They override its result.
         touched: HashMap<K, bool>,
     },
-    /// `matched` is complete, unless `is_over` is true.
+    /// `matched` is complete, unless `is_truncated` is true.
     Found,
 }
 
@@ -328,7 +328,8 @@ impl<K: GroupedKey, T: Clone> WatchedPattern<K, T> {
             }
             MatchState::Found if !exists => {
                 self.matched.remove(key);
-                // A match above the limit may now fit. The next watcher of this pattern must search again.
+                // A match that was omitted because of the limit may now fit, so the next watcher of this
+                // pattern must search again.
                 if self.is_over {
                     self.knowledge = MatchState::None;
                 }
@@ -469,7 +470,7 @@ mod tests {
         assert_eq!(index.matching_names(text), None);
         index.finish_search(text, after, vec![key("", "g", "here")]);
         assert_eq!(names(&index, text), ["here"]);
-        // The same for a pattern that was removed in the meantime and then added again.
+        // A stale result is also ignored if the pattern was removed and added again during the search.
         index.unwatch(text, 1);
         assert!(watch(&mut index, text, 2));
         assert!(index.begin_search(text).is_some());

@@ -18,14 +18,15 @@ const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(6);
 const REMINDERS_MAX: u32 = 3;
 /// Minimum interval between two reminders to a client, because SDKs lose notifications that arrive together.
 const REMINDER_SPACING: Duration = Duration::from_millis(100);
-/// Maximum number of subjects with reminders per client. Additional ones get none.
+/// Maximum number of configs per client for which notifications are repeated. Additional configs get no
+/// reminder.
 const SUBJECTS_MAX: usize = 10_000;
 
-/// Subjects of which a client was notified and may have to be reminded.
+/// Schedules repeated notifications (reminders) for configs that a client has not read since it was notified.
 #[derive(Debug)]
 pub struct Reminders<K> {
     subjects: HashMap<K, Reminder>,
-    /// When each reminder is due. Subjects for which one is being sent are not included.
+    /// When each reminder is due. Reminders that are being sent are not included.
     timers: BTreeSet<(Instant, K)>,
     /// No reminder is sent before this time.
     rests_until: Option<Instant>,
@@ -69,7 +70,7 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
         }
     }
 
-    /// Cancels the reminders for a subject, because it has changed again or the client has read it.
+    /// Cancels the reminders for a config, because it has changed again or the client has read it.
     pub fn cancel(&mut self, subject: &K) {
         if let Some(reminder) = self.subjects.remove(subject)
             && let Some(due) = reminder.due
@@ -85,7 +86,7 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
         }
     }
 
-    /// Takes the next subject of which the client may have to be reminded. The caller must then call
+    /// Takes the next config whose notification may have to be repeated. The caller must then call
     /// [`Reminders::on_ack`] or [`Reminders::cancel`].
     pub fn take(&mut self, now: Instant) -> Option<K> {
         if self.next_deadline()? > now {

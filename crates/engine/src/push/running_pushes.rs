@@ -4,7 +4,7 @@ use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::task::Poll;
 
-/// Futures of pushes, each with its subject.
+/// Futures of in-flight pushes, each with the key of its config or service.
 ///
 /// All of them are polled together. There is rarely more than one, and never more than `outbox::OUTSTANDING_MAX`. A
 /// separate task for each would cost more than the push itself.
@@ -25,7 +25,7 @@ impl<K: Unpin> RunningPushes<K> {
         self.0.push((subject, Box::pin(push)));
     }
 
-    /// Polls all pushes until at least one completes. Returns the subject of each completed push, and whether the
+    /// Polls all pushes until at least one completes. Returns the key of each completed push, and whether the
     /// client has acknowledged it. Never completes if there are no pushes.
     ///
     /// # Cancel safety

@@ -148,7 +148,7 @@ impl UdpPush {
         subscribers.take(now, limit)
     }
 
-    /// Records that a datagram with this reference was sent.
+    /// Records that a datagram was sent. `reference` identifies it in the acknowledgement.
     pub fn record_sent(&self, now: Instant, (service, target): &UdpNotification, reference: u64) {
         self.lock().record_sent(now, service, target, reference);
     }

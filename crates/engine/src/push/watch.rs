@@ -15,7 +15,7 @@ pub struct Watch {
     push: Arc<ConfigPush>,
     id: WatcherId,
     watcher: Arc<ConfigWatcher>,
-    /// All slots that were ever used are below this number.
+    /// Exclusive upper bound of the watch slot numbers that this client has ever used.
     slots_end: usize,
 }
 

@@ -10,7 +10,8 @@ use domain::access::{PasswordHash, TokenKeys};
 /// Token lifetime in seconds, as in Nacos.
 const TOKEN_TTL_S: u64 = 18_000;
 
-/// The server identity used in every Nacos tutorial. It would grant full access to any reader of one.
+/// The server identity used in every Nacos tutorial. Accepting it would grant full access to anyone who has
+/// read a tutorial.
 const WELL_KNOWN_IDENTITY: (&str, &str) = ("serverIdentity", "security");
 
 /// Name of the setting with the first administrator's password.
@@ -166,7 +167,7 @@ fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
             "the first administrator requires a password",
         );
     }
-    // A node that has already run with such a password still starts, and ignores the password.
+    // A node that has already run with a password of invalid length still starts, and ignores the password.
     let is_new = !sources.existing_data().has_data;
     let password = sources.take_secret(ADMIN_PASSWORD_SETTING, |text| {
         match PasswordHash::check_size(text) {

@@ -9,7 +9,7 @@ use domain::model::dns::{self, Namespaces};
 /// Maximum length of the suffix. The rest of a DNS name is needed for service names and addresses.
 const SUFFIX_MAX: usize = 100;
 
-/// The DNS port.
+/// Settings of the DNS server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dns {
     /// Listen address, for UDP and TCP.

@@ -34,7 +34,7 @@ pub struct EnvFile {
 /// Parses a file. If a name occurs twice, the last value wins. Every malformed line is reported, not only the first.
 ///
 /// # Errors
-/// Returns every line that does not have one of the forms above.
+/// Returns every line that is malformed.
 pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     let mut file = EnvFile::default();
     let mut lines_of = BTreeMap::new();

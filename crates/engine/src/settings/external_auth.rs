@@ -31,8 +31,8 @@ impl Company {
         self.ldap.is_some() || self.oidc.is_some()
     }
 
-    /// A fingerprint that differs between nodes that resolve different accounts, or assign them different roles. 0
-    /// without SSO or LDAP. It does not cover secrets and addresses, which may differ.
+    /// A hash of the settings that determine accounts and their roles, for comparison between nodes. 0
+    /// without SSO or LDAP. It excludes secrets and addresses, which may differ.
     pub fn fingerprint(&self) -> u64 {
         if !self.is_used() {
             return 0;
@@ -164,7 +164,7 @@ fn parse_or_report<T>(
 /// server runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoredSecret {
-    /// The secret.
+    /// A secret that is set directly.
     Text(Secret),
     /// The file that contains the secret.
     File(PathBuf),

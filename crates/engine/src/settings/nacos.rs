@@ -2,8 +2,9 @@
 //! image is changed. This server reads none of them, so it reports what to use instead. Variables that enable
 //! authentication prevent a node from bootstrapping a cluster, because the new cluster would be unprotected.
 //!
-//! Client variables (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are not an error next to a server, and variables without a
-//! meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) are harmless. Neither kind produces a warning.
+//! Client variables (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are legitimate in a server's environment, and
+//! variables without a meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) are harmless. Neither kind produces a
+//! warning.
 
 use super::value;
 
@@ -157,7 +158,7 @@ const VARIABLES: &[Variable] = &[
             "RNACOS_RAFT_AUTO_INIT",
         ],
         effect: NacosVariableHandling::Warned,
-        advice: "if it is intended for this server, set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
+        advice: "if this address list is intended for this server, set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
     },
     Variable {
         names: &["NACOS_SERVER_IP"],
@@ -245,8 +246,8 @@ const VARIABLES: &[Variable] = &[
 
 /// Looks for Nacos variables. `given` returns the value of any variable.
 pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariableReport {
-    // Kubernetes sets MYSQL_SERVICE_HOST, together with this variable, in each pod whose namespace has a Service named
-    // `mysql`.
+    // Kubernetes sets MYSQL_SERVICE_HOST, together with MYSQL_PORT, in each pod whose namespace has a Service
+    // named `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));
     let mut found: Vec<(Vec<String>, &Variable)> = Vec::new();
     for variable in VARIABLES {
@@ -292,7 +293,7 @@ fn spellings(name: &str) -> [String; 3] {
 
 /// Renders the variables as a Markdown table, for docs/reference/settings.md.
 pub fn nacos_markdown() -> String {
-    let mut text = String::from("| Variable of the images of Nacos | Reason, or replacement |\n|---|---|\n");
+    let mut text = String::from("| Nacos image variable | Reason, or replacement |\n|---|---|\n");
     for same in VARIABLES.chunk_by(|one, next| one.advice == next.advice) {
         let names = same.iter().flat_map(|variable| variable.names);
         let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();

@@ -14,7 +14,7 @@ use super::sources::Sources;
 pub(super) struct ExistingData {
     /// Whether this node has data in any of the candidate directories.
     pub(super) has_data: bool,
-    /// The directory with the setting's quotes in its name, if the data is there and nowhere else.
+    /// The data directory path including the literal quotes, if only that directory contains data.
     pub(super) quoted_folder: Option<String>,
     /// Warnings that tell the operator what to do.
     pub(super) warnings: Vec<String>,

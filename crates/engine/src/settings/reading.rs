@@ -17,7 +17,7 @@ use domain::model::validate::METADATA_MAX;
 /// Upper limit in characters for the configurable size of metadata. A page of 256 records must fit into one message
 /// between nodes.
 const METADATA_LIMIT_MAX: u64 = 32_768;
-/// A lower memory value is assumed to be missing its unit.
+/// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
 const DESCRIPTORS_RESERVED: u64 = 1_024;
@@ -66,7 +66,7 @@ fn parse_memory_size(text: &str) -> value::ParseResult<usize> {
     }
 }
 
-/// HTTP port and gRPC port.
+/// Reads the HTTP port and the gRPC port.
 fn ports(sources: &mut Sources) -> (u16, u16) {
     let http_port = sources.take("RNACOS_HTTP_PORT", value::port, || 8848);
     let derived = if http_port == 0 {
@@ -165,7 +165,7 @@ fn sdk_host(sources: &mut Sources) -> IpAddr {
     sources.take("RNACOS_SDK_HOST", value::ip, || everywhere)
 }
 
-/// Certificate chain and key, which must be set together.
+/// Reads the paths of a certificate chain and its key, which must be set together.
 fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathBuf, PathBuf)> {
     let files = names.map(|name| sources.take_optional(name, value::parse_string));
     match files {
@@ -243,7 +243,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     });
     let is_own = |other: &str| address::same_host_and_port(other, &node_address);
     let join_address = sources.take_optional("RNACOS_RAFT_JOIN_ADDR", value::host_port);
-    // The r-nacos Helm chart gives every pod the address of the first one, which bootstraps the cluster.
+    // The r-nacos Helm chart gives every pod the address of the first pod, which bootstraps the cluster.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
     let members = sources.take_optional("RNACOS_RAFT_MEMBERS", value::addresses);
     let members = members.into_iter().flatten();

@@ -38,7 +38,7 @@ pub(super) fn remove(environment: &mut BTreeMap<String, String>) -> Vec<String> 
     remarks
 }
 
-/// Whether this is `_PORT_8848_TCP` or begins with it.
+/// Whether the suffix of a variable name begins with a port link such as `_PORT_8848_TCP`.
 fn is_port_link_suffix(rest: &str) -> bool {
     let mut parts = rest.strip_prefix("_PORT_").unwrap_or_default().split('_');
     let port = parts.next().unwrap_or_default();

@@ -60,7 +60,7 @@ pub struct Mistake {
     pub name: String,
     /// The given value, if it may be shown, and its source.
     pub given: Option<(String, ValueSource)>,
-    /// What is expected.
+    /// Description of the expected value.
     pub expected: String,
 }
 
@@ -276,7 +276,7 @@ impl Sources {
     fn look_up(&self, name: &str) -> Option<(String, ValueSource)> {
         let (text, source) = self.raw_value(name)?;
         let text = match source {
-            // Its quotes were removed when it was read.
+            // The env file parser has already removed the quotes.
             ValueSource::File(_) => text.to_owned(),
             _ => without_quotes(text),
         };

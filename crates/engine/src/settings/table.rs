@@ -1,7 +1,7 @@
 //! The single definition of every setting: its names, default and description. `--help`, `--print-settings`, the check
 //! for unknown names and the tables in docs/reference/settings.md are generated from these rows.
 
-/// One setting.
+/// Definition of a setting.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
     /// Name in the environment and in env files.
@@ -28,7 +28,7 @@ pub struct Setting {
 pub struct UnsupportedVariable {
     /// Name of the variable.
     pub name: &'static str,
-    /// Why it is not supported, and what to do instead.
+    /// Why the variable is not supported, and what to do instead.
     pub why: &'static str,
 }
 
@@ -180,8 +180,7 @@ pub const SETTINGS: &[Setting] = &[
         "LIST",
         "all",
         "Domain names allowed in the `Host` header, to protect against DNS rebinding. IP addresses, names without a \
-         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. `rnacos dev` \
-         allows only those by default.",
+         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. By default, `rnacos dev` allows no other names.",
     ),
     row(
         NETWORK,
@@ -1231,7 +1230,7 @@ const HEARTBEAT_TIMEOUTS_ADVICE: &str = "the heartbeat timeouts are 15 s and 30 
 
 /// The r-nacos variables that are not supported.
 pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
-    unsupported_variable("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
+    unsupported_variable("RNACOS_CONFIG_DB_FILE", "r-nacos also ignores this variable"),
     unsupported_variable(
         "RNACOS_RUN_IN_DOCKER",
         "the defaults do not depend on where the server runs",
@@ -1320,7 +1319,7 @@ pub fn markdown() -> String {
 
 /// Renders the unsupported r-nacos variables as a Markdown table.
 pub fn unsupported_markdown() -> String {
-    let mut text = String::from("| Variable of r-nacos | Reason, or replacement |\n|---|---|\n");
+    let mut text = String::from("| r-nacos variable | Reason, or replacement |\n|---|---|\n");
     for variable in UNSUPPORTED_VARIABLES {
         text.push_str(&format!("| `{}` | {} |\n", variable.name, variable.why));
     }

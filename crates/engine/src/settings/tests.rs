@@ -318,7 +318,7 @@ fn public_listener_warns_in_printed_settings() {
     let open = printed(&[]);
     assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
     assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
-    // Shows the computed values, not how they are computed.
+    // The output shows the computed defaults, not their descriptions.
     assert!(open.contains("# RNACOS_GRPC_PORT: 9848 (default)\n"), "{open}");
     assert!(
         open.contains("# RNACOS_RAFT_AUTO_INIT: true (default)\n"),

@@ -24,7 +24,7 @@ impl Secret {
         Secret { quoted, ..self }
     }
 
-    /// Exposes the secret, for the one place that needs it.
+    /// Returns the secret in plaintext. Call this only where the value is needed.
     pub fn expose(&self) -> &str {
         &self.text
     }
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses() {
+    fn addresses_are_parsed() {
         for good in ["127.0.0.1:9848", "node-1.example:9848", "[::1]:9848"] {
             assert_eq!(host_port(good).as_deref(), Ok(good));
         }

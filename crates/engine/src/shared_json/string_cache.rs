@@ -9,8 +9,8 @@ use tokio::sync::OnceCell;
 
 use super::{SHARED_JSON_BYTES_MIN, SharedJson, run_cpu_bound};
 
-/// Above this total size, the cached strings that no client is receiving are evicted. The others must stay: otherwise
-/// each slow reader could have its own copy.
+/// Above this total size, the cached strings that no client is receiving are evicted. Strings in use must
+/// stay: otherwise each slow reader could have its own copy.
 const CACHE_BYTES_MAX: usize = 64 << 20;
 /// Sweep interval. A string is evicted if it was not requested between two sweeps.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ pub struct JsonStringCache(Mutex<CachedStrings>);
 
 #[derive(Debug, Default)]
 struct CachedStrings {
-    /// Keyed by the address and length of the string. Checksums could be made to collide.
+    /// Keyed by the address and length of the string, because a client could craft checksum collisions.
     texts: HashMap<(usize, usize), CachedString>,
     /// Total size of the cached strings.
     bytes: usize,

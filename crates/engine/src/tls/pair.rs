@@ -27,7 +27,7 @@ pub enum TlsError {
     /// A file cannot be read.
     #[error("{}: {source}", path.display())]
     File {
-        /// The file.
+        /// Path of the unreadable file.
         path: PathBuf,
         /// The underlying error.
         #[source]
@@ -36,7 +36,7 @@ pub enum TlsError {
     /// A file has invalid content.
     #[error("{} {problem}", path.display())]
     Contents {
-        /// The file.
+        /// Path of the invalid file.
         path: PathBuf,
         /// What is wrong, and what to do.
         problem: String,
@@ -94,7 +94,7 @@ pub struct CertificateKeyPair {
     pub(super) certified: Arc<CertifiedKey>,
     /// The certificates, beginning with the server's own.
     pub certificates: Vec<Certificate>,
-    /// The contents of both files, saved for the next start.
+    /// The contents of the certificate and key files, saved for the next start.
     pub(super) contents: [NamedFileContent; 2],
 }
 
@@ -107,7 +107,7 @@ impl CertificateKeyPair {
         CertificateKeyPair::decode([read(certificates)?, read(key)?])
     }
 
-    /// Decodes the contents of both files. The file names are used in errors.
+    /// Decodes the contents of the certificate and key files. The file names are used in errors.
     pub(super) fn decode(contents: [NamedFileContent; 2]) -> Result<CertificateKeyPair, TlsError> {
         let [(chain, chain_pem), (key, key_pem)] = &contents;
         let ders = certificates(chain, chain_pem)?;
@@ -118,7 +118,7 @@ impl CertificateKeyPair {
                 certificates: chain.to_owned(),
                 key: key.to_owned(),
             },
-            // Both are decoded in one step, and a certificate error has its own variant.
+            // Certificate and key are decoded in one step; the error variant shows which of them is invalid.
             rustls::Error::InvalidCertificate(why) => {
                 invalid_content(chain, format!("contains an invalid certificate: {why:?}"))
             }
@@ -206,7 +206,7 @@ fn invalid_content(path: &Path, problem: impl Into<String>) -> TlsError {
     }
 }
 
-/// All certificates of a file. There is at least one.
+/// Parses all certificates of a PEM file. Fails if there are none.
 fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let found = found.map_err(|error| invalid_content(path, format!("is not a valid PEM file: {error}")))?;
@@ -242,7 +242,7 @@ fn is_encrypted(pem: &[u8]) -> bool {
     has(b"-----BEGIN ENCRYPTED PRIVATE KEY-----") || has(b"Proc-Type: 4,ENCRYPTED")
 }
 
-/// Describes the problem with a file that contains no `wanted`.
+/// Builds the error message for a file without a PEM section of type `wanted`.
 fn missing_section_message(found: &[u8], wanted: &str, convert: &str) -> String {
     // DER begins with a sequence, and so does PKCS#12.
     if found.first() == Some(&0x30) {

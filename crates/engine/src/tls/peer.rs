@@ -27,10 +27,10 @@ use super::reloadable::Reloadable;
 /// TLS channel binding: bytes that only the two ends of the channel know.
 pub type ChannelBinding = [u8; 32];
 
-/// RFC 5705 requires a distinct label for each use.
+/// Label for exporting TLS keying material. RFC 5705 requires a distinct label for each use.
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-rnacos-peer";
 
-/// Exporters of older TLS versions do not cover the entire handshake.
+/// Only TLS 1.3 is allowed: in older versions, exported keying material does not cover the entire handshake.
 const VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
 /// Server name (SNI) that nodes send. Their certificates have other names, or none.
@@ -116,7 +116,7 @@ fn config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
         }
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // All nodes have the same name here, so a session could be offered to another node.
+    // All nodes use the same server name, so a session of one node could be offered to another.
     config.resumption = Resumption::disabled();
     Ok(config)
 }

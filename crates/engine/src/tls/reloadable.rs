@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// delay, before anything is logged.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Number of checks between log messages that report that the files are still invalid.
+/// Number of file checks after which the error about invalid files is logged again.
 const CHECKS_PER_REPEATED_LOG: u32 = 24 * 3_600 / CHECK_INTERVAL.as_secs() as u32;
 
 /// Loads the value from the files. The error says what is wrong with which file.

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 /// A response of at most this many times the size of its query is always sent.
 pub const FREE_AMPLIFICATION_FACTOR: usize = 3;
-/// Rate limit for the response bytes above the free size.
+/// Rate limit for the response bytes that exceed [`FREE_AMPLIFICATION_FACTOR`] times the query size.
 const RESPONSE_BYTES_RATE: Rate = Rate {
     per_second: 32_000,
     at_once: 64_000,
@@ -20,11 +20,11 @@ const QUERY_RATE: Rate = Rate {
     per_second: 2_000,
     at_once: 2_000,
 };
-/// Number of budgets of each kind. Addresses are mapped to them by a secret hash, so that spoofed addresses take no
-/// memory.
+/// Number of token buckets per rate limit. Addresses are mapped to them by a keyed hash, so that spoofed
+/// addresses take no memory.
 const BUDGET_BUCKET_COUNT: usize = 4_096;
 
-/// The budgets of all addresses.
+/// The rate limit state of all client addresses.
 #[derive(Debug, Default)]
 pub struct AddressRateLimits {
     bytes: TokenBuckets,
@@ -57,7 +57,7 @@ struct Rate {
     at_once: u64,
 }
 
-/// Token buckets.
+/// A fixed number of token buckets, indexed by a hash of the client address.
 #[derive(Debug)]
 struct TokenBuckets {
     hashing: RandomState,

@@ -206,7 +206,7 @@ impl<'a> Reply<'a> {
         }
         assert!(
             self.bytes.len() <= self.bytes_max,
-            "records are written only if they fit"
+            "DNS records must not exceed the response size limit"
         );
         let written = self.header.emit(&mut BinEncoder::new(self.bytes));
         assert!(written.is_ok(), "space for the header is reserved");
@@ -262,7 +262,7 @@ impl<'a> Reply<'a> {
     }
 
     fn write_name_pointer(&mut self, offset: usize) {
-        assert!(offset < POINTER_OFFSET_LIMIT, "a pointer has 14 bits");
+        assert!(offset < POINTER_OFFSET_LIMIT, "a DNS compression pointer must fit in 14 bits");
         self.bytes.extend((0xC000 | offset as u16).to_be_bytes());
     }
 }
@@ -275,7 +275,7 @@ pub(super) fn host_bytes(zone: &Zone, host: &Host) -> usize {
     }
 }
 
-/// Size of the two labels that precede the zone in the name of an address.
+/// Size of the two labels that precede the zone in a name that encodes an IP address.
 pub(super) fn address_labels_bytes(address: IpAddr) -> usize {
     let digits = |number: u8| number.checked_ilog10().unwrap_or(0) as usize + 1;
     let label = match address {

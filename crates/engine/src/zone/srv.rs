@@ -22,11 +22,12 @@ pub(super) struct SrvSelectionBuffers {
 
 #[derive(Debug)]
 struct SelectedRecord {
-    /// Position among the targets.
+    /// Index of the record in the list of SRV targets.
     place: usize,
     /// The address that this record adds to the additional section.
     address: Option<IpAddr>,
-    /// Offset of the record's target once it is written, if it is certain to be within pointer range.
+    /// Offset of the record's target once it is written, if it is certain to be reachable by a compression
+    /// pointer.
     target_at: Option<usize>,
 }
 
@@ -40,7 +41,8 @@ impl SrvSelectionBuffers {
         reply: &mut Reply<'_>,
     ) -> bool {
         let near = self.select_records(zone, targets, asker, reply);
-        // The records within pointer range stay in front. Otherwise the size of the message would depend on the order.
+        // The records that compression pointers can reach stay in front. Otherwise the size of the message
+        // would depend on the order.
         let (front, back) = self.chosen.split_at_mut(near);
         front.shuffle(&mut rand::rng());
         back.shuffle(&mut rand::rng());
@@ -58,7 +60,8 @@ impl SrvSelectionBuffers {
         self.chosen.len() == targets.len()
     }
 
-    /// Fills `chosen`. Returns the number of leading records that end within pointer range.
+    /// Fills `chosen`. Returns the number of leading records that end within the range of compression
+    /// pointers.
     fn select_records(
         &mut self,
         zone: &Zone,

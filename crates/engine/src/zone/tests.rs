@@ -288,7 +288,8 @@ fn random_host(random: &mut StdRng) -> (String, u16) {
     (host, random.random())
 }
 
-/// Each SRV record with an address as its target has exactly one such address, and there are no others.
+/// Checks that the additional section has exactly one record for each SRV target that is an IP address, and
+/// no other records.
 fn check_additional_section(answer: &Message, seed: u64) {
     let targets = answer.answers.iter().filter_map(|record| match &record.data {
         RData::SRV(srv) => Some(srv.target.to_ascii()).filter(|name| name.ends_with(".addr.nacos.")),

@@ -14,13 +14,14 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use tokio::time::Instant;
 
-/// Time for which a cached result replaces a query.
+/// Time for which a cached result is used without querying the directory.
 const FRESH_TTL: Duration = Duration::from_mins(5);
 
 /// Time for which valid credentials are accepted while the directory is unresponsive.
 const STALE_TTL: Duration = Duration::from_hours(12);
 
-/// Maximum number of results of each kind. Beyond it the oldest is evicted.
+/// Maximum number of cached valid credentials, and of invalid ones. Above the limit the oldest entry is
+/// evicted.
 const CACHE_ENTRIES_MAX: usize = 10_000;
 
 /// Keyed hash of a name or ID, and a password.
@@ -128,7 +129,7 @@ impl Cache {
     /// Computes the keyed hash of a name or ID, and a password.
     pub(super) fn cache_key(&self, text: &str, password: &str) -> CacheKey {
         let mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
-        // No name contains a zero byte.
+        // A zero byte is a safe separator, because no name contains one.
         let mac = mac.chain_update(text).chain_update([0]).chain_update(password);
         mac.finalize().into_bytes().into()
     }

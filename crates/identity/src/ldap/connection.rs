@@ -14,7 +14,7 @@ use engine::settings::LdapUrl;
 /// Timeout for connecting to one LDAP server, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Attributes with the stable ID of an entry. Active Directory uses the second one.
+/// Attributes with the stable ID of an entry. Active Directory uses `objectGUID`.
 pub(super) const ENTRY_UUID: &str = "entryUUID";
 pub(super) const OBJECT_GUID: &str = "objectGUID";
 
@@ -41,7 +41,8 @@ impl Connection {
         let host = url.host.trim_matches(['[', ']']);
         let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
         match (tls, host.parse::<Ipv6Addr>()) {
-            // The library would treat the brackets as part of the server name. It does not connect to this host.
+            // The LDAP library would treat IPv6 brackets as part of the TLS server name, so it gets a
+            // placeholder host, to which it never connects.
             (Some(tls), Ok(address)) => {
                 "0.0.0.0".clone_into(&mut named.host);
                 settings = settings.set_config(tls.config_for_ip(IpAddr::V6(address)));

@@ -21,7 +21,7 @@ impl Dn {
         parts.collect::<Option<_>>().map(Dn)
     }
 
-    /// The entry with this `cn` directly below this one.
+    /// The DN of the direct child entry with this `cn`.
     pub(super) fn child(&self, cn: &str) -> Dn {
         let mut parts = vec![vec![("cn".to_owned(), normalize_case_and_spaces(cn))]];
         parts.extend(self.0.iter().cloned());

@@ -179,7 +179,8 @@ impl Groups {
         Ok(known)
     }
 
-    /// The groups that have one of these entries as a member: those below the base, and configured ones elsewhere.
+    /// The groups that have one of these entries as a member: those below the base, and configured groups
+    /// outside it.
     async fn search_groups_by_member(
         &self,
         connection: &mut Connection,
@@ -218,7 +219,8 @@ impl Groups {
     }
 }
 
-/// Active Directory puts more than 1,500 values into an attribute such as `memberOf;range=0-1499`.
+/// True if the entry has a `memberOf` attribute. Above 1,500 values, Active Directory names it like
+/// `memberOf;range=0-1499`.
 fn exposes_member_of(entry: &Entry) -> bool {
     let is_member_of = |name: &str| {
         name.split(';')

@@ -32,7 +32,8 @@ const QUERIES_MAX: usize = 16;
 /// LDAP result codes for a server that cannot respond now, or not over this connection.
 const UNAVAILABLE_CODES: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
-/// The subset of these codes that a single entry can cause, for example if another service checks its password.
+/// The subset of [`UNAVAILABLE_CODES`] that a single entry can cause, for example if another service checks
+/// its password.
 const PER_ENTRY_CODES: [u32; 2] = [1, 80];
 
 /// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
@@ -245,7 +246,8 @@ impl LdapClient {
                 }
                 None => {}
             }
-            // Only the entry that was bound counts. Below a base, another entry could have the same name.
+            // Only the entry that was bound counts. A subtree search could find another entry with the same
+            // name.
             if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
                 let groups = self.groups.groups_for_entry(connection, &entry).await?;
                 return Ok(self.build_login(&entry, &attributes, &groups));
@@ -366,7 +368,7 @@ async fn find(
 ) -> Outcome<Option<Entry>> {
     let attributes = [names, &["cn", "displayName", ENTRY_UUID, OBJECT_GUID, MEMBER_OF]].concat();
     let ldap = &mut connection.ldap;
-    // Two are enough to know that there are several.
+    // A limit of two entries is enough to detect an ambiguous match.
     ldap.with_search_options(SearchOptions::new().sizelimit(2));
     let found = ldap
         .search(base, scope, filter, attributes)
@@ -381,7 +383,7 @@ async fn find(
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
         INVALID_VALUE => Ok(None),
         code if !ENTRY_NOT_FOUND_CODES.contains(&code) => Err(describe_result(&result)),
-        // Some directories also respond this way for an unknown name.
+        // Some directories also return a "not found" code for an unknown name.
         _ if scope == Scope::Subtree && connection.is_entry_missing(base).await? => Err(format!(
             "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
              RNACOS_LDAP_BIND_DN ({})",

@@ -42,7 +42,7 @@ impl Waiter<'_> {
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         let mut locks = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // One reference is in the map, and the other is this one.
+        // This is the last waiter if only the map holds another reference to the lock.
         if Arc::strong_count(&self.lock) == 2 {
             locks.remove(&self.key);
         }

@@ -240,7 +240,7 @@ async fn concurrent_queries_are_limited() {
         });
     }
     assert!(all.join_all().await.into_iter().all(|is_right| is_right));
-    // A closed connection is noticed a moment later.
+    // The mock directory notices a closed connection only after a short delay.
     assert!(
         directory.peak_connections() <= 32,
         "{}",
@@ -304,7 +304,7 @@ async fn hanging_directory_times_out() {
 }
 
 #[tokio::test]
-async fn unstored_login_is_not_cached() {
+async fn login_is_not_cached_if_storing_fails() {
     let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
     let logins = test_authenticator(&directory, &[]);
     let refused = logins

@@ -15,7 +15,7 @@ pub const LOGIN_COOKIE_TTL_S: u64 = 600;
 /// Tolerated clock skew between two machines, in seconds.
 pub(super) const CLOCK_SKEW_S: u64 = 60;
 
-/// Maximum length of the page to return to, in bytes.
+/// Maximum length of the console path to return to after login, in bytes.
 const PAGE_BYTES_MAX: usize = 1_000;
 
 /// The key from which `state`, `nonce` and the PKCE verifier are derived.
@@ -33,7 +33,7 @@ pub fn flow_key(secret: &str) -> FlowKey {
 /// A login in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Flow {
-    /// Random number and time, then the page, both in base64.
+    /// The cookie value: the random number and start time, followed by the return page, both in base64.
     cookie: String,
     page: String,
 }
@@ -78,12 +78,12 @@ impl Flow {
         &self.page
     }
 
-    /// Proves that the returning browser is the one that started the login.
+    /// The OAuth `state` value, which proves that the returning browser is the one that started the login.
     pub(super) fn state(&self, key: &FlowKey) -> String {
         self.derive_value(key, "state")
     }
 
-    /// Proves that a token was issued for this login.
+    /// The OIDC `nonce`, which proves that a token was issued for this login.
     pub(super) fn nonce(&self, key: &FlowKey) -> String {
         self.derive_value(key, "nonce")
     }

@@ -158,7 +158,7 @@ impl Provider {
         ];
         let mut request = Request::post(path_and_query(url)?);
         if description.supports_basic_auth() {
-            // Both values are form-encoded first (RFC 6749, section 2.3.1).
+            // Client ID and secret are form-encoded first (RFC 6749, section 2.3.1).
             let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let login = format!("{}:{}", encoded(&self.client_id), encoded(secret.expose()));
             request = request.header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(login)));
@@ -183,7 +183,7 @@ impl Provider {
         match status {
             // GitHub returns errors with status 200.
             200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
-            // Some providers also return 401 for a used code.
+            // Some providers also return 401 for an authorization code that was already redeemed.
             _ if INVALID_CLIENT_ERROR_CODES.contains(&error)
                 || (status == 401 && error != "invalid_grant") =>
             {

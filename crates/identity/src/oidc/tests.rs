@@ -49,7 +49,7 @@ fn callback_params<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> C
     }
 }
 
-/// Performs a login. It may be completed by another node than the one that started it.
+/// Performs a login. It may be started on one node and completed on another.
 async fn complete_login(
     provider: &MockProvider,
     begin: &OidcAuthenticator,

@@ -30,9 +30,9 @@ pub(super) enum InvalidProviderToken {
     NoKey,
     #[error("invalid token signature")]
     Signature,
-    #[error("the token has a different issuer")]
+    #[error("the token issuer does not match the configured issuer")]
     Issuer,
-    #[error("the token has a different audience")]
+    #[error("the token audience does not match the expected audience")]
     Audience,
     #[error("the token has expired")]
     Expired,

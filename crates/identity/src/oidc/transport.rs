@@ -18,7 +18,7 @@ use engine::settings::Proxy;
 /// Timeout for a request, including the entire response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Limits for the parts of a request.
+/// Timeouts and response size limit of a request to the provider.
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
     answer: REQUEST_TIMEOUT,
@@ -60,7 +60,7 @@ impl Transport {
         for route in self.routes(url)? {
             let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
             match send_on_route(route, request.clone()).await {
-                // Without a tunnel, these responses may come from the proxy itself.
+                // Without a tunnel, these status codes may come from the proxy itself.
                 Ok(answer @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(answer),
                 Ok(answer) => {
                     self.record_route(is_direct);

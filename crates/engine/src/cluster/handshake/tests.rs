@@ -110,7 +110,8 @@ fn reflected_handshake_proof_is_rejected() {
     );
 }
 
-/// The address was reused, the data directory was restored elsewhere, or the node has lost its data.
+/// Identities differ if an address was reused, a data directory was restored elsewhere, or a node lost its
+/// data.
 #[test]
 fn identity_mismatch_is_rejected_with_reason() {
     let incarnation = |of: u64| Some(Incarnation(of));

@@ -95,7 +95,7 @@ impl FrameQueue {
             waiting.bytes = 0;
             std::mem::take(&mut waiting.frames)
         };
-        // Dropped after the lock is released, because there may be many.
+        // The frames are freed after the lock is released, because there may be many of them.
         drop(dropped);
     }
 

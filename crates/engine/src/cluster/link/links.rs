@@ -28,7 +28,7 @@ use crate::shutdown::Shutdown;
 /// Frames below this size are copied into a shared buffer, so that they are sent in batches.
 const COPY_THRESHOLD_BYTES: usize = 16 << 10;
 
-/// The links of a node. Clones share them.
+/// All links (bidirectional peer streams) of a node. Clones share the same state.
 #[derive(Clone)]
 pub struct Links(Arc<LinkHub>);
 
@@ -39,7 +39,7 @@ pub(in crate::cluster) struct LinkHub {
     pub(super) shutdown: Shutdown,
     /// Links that were reported to the service as opened but not yet as closed: at most one per peer and kind.
     open: Mutex<BTreeMap<(LinkKind, NodeId), Link>>,
-    /// Number of resets of each kind.
+    /// Number of [`Links::reset`] calls for each link kind.
     epochs: [AtomicU64; 2],
     newest: AtomicU64,
     counts: LinkCounts,
@@ -165,7 +165,8 @@ impl Links {
         (request, mut respond): PeerRequestExchange,
     ) {
         let hub = &*self.0;
-        // Both values are read before responding, because the caller sends nothing until it has the response.
+        // The epoch and the peer state are read before responding, because the caller sends nothing until it
+        // has the response.
         let epoch = hub.epoch(kind);
         let Some(peer) = hub.calling_member(&from) else {
             return reject_link(respond);
@@ -246,7 +247,7 @@ impl LinkHub {
         }
     }
 
-    /// Number of resets of this kind so far.
+    /// Number of times that links of this kind have been reset.
     pub(super) fn epoch(&self, kind: LinkKind) -> u64 {
         self.epoch_counter(kind).load(Ordering::SeqCst)
     }
@@ -258,7 +259,8 @@ impl LinkHub {
         Link::new(LinkId(id), kind, peer, epoch)
     }
 
-    /// Runs a link from `opened` to `closed`. Dropping the future also ends the link properly.
+    /// Runs a link from `on_link_opened` to `on_link_closed`. Dropping the future also closes the link
+    /// cleanly.
     pub(super) async fn run_link(
         &self,
         link: &Link,
@@ -285,7 +287,7 @@ impl LinkHub {
         }
         self.counts.opened.fetch_add(1, Ordering::Relaxed);
         debug!(?link, "established peer link");
-        // Created before `opened` is called, so that `closed` is always called too.
+        // The guard is created before `on_link_opened` is called, so that `on_link_closed` always follows.
         let stands = EstablishedLink {
             hub: self,
             link: link.clone(),
@@ -297,7 +299,7 @@ impl LinkHub {
 
     /// Registers the link. Returns `None` if it must not be established, `Some(Some(_))` with an older link that must
     /// end first, or `Some(None)` if it was registered.
-    #[expect(clippy::option_option, reason = "one caller, next to it")]
+    #[expect(clippy::option_option, reason = "private helper with a single caller")]
     fn try_register(&self, link: &Link) -> Option<Option<Link>> {
         let place = (link.kind(), link.peer());
         let mut open = self.lock_open_links();
@@ -429,7 +431,7 @@ impl Drop for EstablishedLink<'_> {
         self.hub
             .service
             .on_link_closed(link.kind(), link.peer(), link.id());
-        // Removed last, so that `opened` of the next link is called after `closed` of this one.
+        // The link is removed last, so that its `on_link_closed` precedes `on_link_opened` of the next link.
         self.hub.lock_open_links().remove(&(link.kind(), link.peer()));
         link.0.ended.cancel();
     }

@@ -29,7 +29,7 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
     loop {
         let started = clock::now();
         let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
-        // Read before the peer can send anything, as `Links::reset` requires.
+        // The epoch is read before the peer can send anything, as `Links::reset` requires.
         let epoch = hub.epoch(kind);
         match dial(
             &peer.address(),
@@ -43,8 +43,9 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
             Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => run_outbound_link(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
         }
-        // A link that ended sooner than this counts as a failure. Otherwise a peer that accepts and closes links, for
-        // example because it does not know this member yet, would be dialled in a tight loop.
+        // A link that ended within `DIAL_TIMEOUT` counts as a failure. Otherwise a peer that accepts and
+        // closes links, for example because it does not know this member yet, would be dialled in a tight
+        // loop.
         failures = if clock::now() < started + DIAL_TIMEOUT {
             failures + 1
         } else {
@@ -74,7 +75,7 @@ async fn run_outbound_link(
     let pings = connection.ping_pong();
     let link = hub.create_link(kind, peer, epoch);
     let talk = async {
-        // Kept until the end: HTTP/2 closes a connection that has no handles left.
+        // `_send` must stay alive: HTTP/2 closes a connection that has no handles left.
         let (_send, response, mut stream) = match open_stream(send, kind.path()).await {
             Ok(opened) => opened,
             Err(error) => return LinkEndReason::Broken(error.into()),

@@ -149,7 +149,7 @@ async fn malformed_data_closes_only_its_stream() {
             .send_data(Bytes::from([&good[..], bad].concat()), false)
             .unwrap();
         assert_eq!(second.receive(NodeId(7), 1).await.len(), 1);
-        // The reset may overtake the headers.
+        // The stream reset may arrive before the response headers.
         let error = match response.await {
             Ok(response) => response
                 .into_body()

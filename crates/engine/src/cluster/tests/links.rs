@@ -89,7 +89,7 @@ async fn frames_of_any_size_arrive_in_order_in_both_directions() {
 /// When the queue of a link is full, the sender gets an error, no accepted frame is lost, and links of the other kind
 /// continue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn full_link_returns_error_and_blocks_no_other() {
+async fn full_link_returns_error_without_blocking_other_links() {
     let pair = linked_pair().await;
     let here = &pair.here[&Forward];
     pair.second.notes.block_frames(Some(Forward));
@@ -239,7 +239,7 @@ async fn reset_discards_buffered_frames() {
             LinkEvent::Closed(Forward, _, id) => assert_eq!(id, link[&Forward].id()),
             other => panic!("{other:?}"),
         }
-        // The other side may have noticed the end first.
+        // The other side may have noticed first that the link has closed.
         match resetting {
             1 => pair.second.closed(&pair.there[&Forward]).await,
             _ => pair.first.closed(&pair.here[&Forward]).await,
@@ -296,7 +296,7 @@ async fn link_opened_before_reset_is_not_established() {
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
     assert_eq!(node.receive_frames(&older, 1).await, ["ok"]);
-    // The end of the older link is delayed inside the service, so the newer one waits for it.
+    // The service is blocked while the older link closes, so the newer link has to wait.
     let (newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02no"), false)

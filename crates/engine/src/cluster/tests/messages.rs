@@ -114,7 +114,7 @@ async fn snapshot_reaches_member_after_outage() {
         .set_members(&membership(&[first.member(), second.member()]));
     let resend = async {
         loop {
-            // Resend lost messages, as the core does.
+            // Resend lost messages, as the raft core does.
             first.transport.send(second.id, first.message(snapshot_chunk(1)));
             first
                 .wait_for_event("a loss", |event| {

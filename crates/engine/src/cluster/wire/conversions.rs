@@ -1,4 +1,4 @@
-//! Conversions shared by messages and calls.
+//! Protobuf conversions shared by raft messages and unary peer requests.
 
 use raft::{
     Change, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, NodeId, Refusal, Term,
@@ -48,7 +48,7 @@ pub(in crate::cluster) fn member_to_proto(member: &Member) -> pb::Member {
     }
 }
 
-/// `None` for node 0 or an invalid address.
+/// Decodes a member; `None` for node ID 0 or an invalid address.
 pub(in crate::cluster) fn member_from_proto(member: pb::Member) -> Option<Member> {
     let bad_address = member.address.len() > ADDRESS_BYTES_MAX || member.address.contains(char::is_control);
     if member.id == 0 || bad_address {
@@ -69,7 +69,7 @@ pub(in crate::cluster) fn configuration_to_proto(configuration: &Configuration) 
     }
 }
 
-/// `None` if a member occurs twice or a voter is not a member.
+/// Decodes a membership; `None` if a member occurs twice or a voter is not a member.
 pub(in crate::cluster) fn configuration_from_proto(
     configuration: pb::Configuration,
 ) -> Option<Configuration> {
@@ -109,7 +109,7 @@ pub(in crate::cluster) fn change_from_proto(change: pb::Change) -> Option<Change
     })
 }
 
-/// Maps refusals to their wire codes. A code must never be reused.
+/// Maps raft rejections to their wire codes. A code must never be reused.
 pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
     let (kind, node) = match refusal {
         Refusal::NoLeader => (1, NodeId(0)),
@@ -132,7 +132,7 @@ pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
     }
 }
 
-/// `None` for a reason added by a newer version.
+/// Decodes a raft rejection; `None` for a reason added by a newer version.
 pub(in crate::cluster) fn refusal_from_proto(refusal: &pb::Refusal) -> Option<Refusal> {
     let node = NodeId(refusal.node_id);
     Some(match refusal.kind {

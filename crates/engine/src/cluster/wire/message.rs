@@ -1,4 +1,4 @@
-//! Conversion between `raft::Message` and the head of its frame.
+//! Conversion between `raft::Message` and the protobuf header of its frame.
 
 use bytes::Bytes;
 use raft::{
@@ -233,8 +233,8 @@ fn vote_reply_from_proto(reply: pb::VoteReply) -> VoteReply {
     }
 }
 
-/// Validates the records in the tail: their count must match the declared one, and they must be intact, contiguous from
-/// `previous`, and each chained to its predecessor.
+/// Validates the log records of an append message: their count must match the declared one, and they must be
+/// intact, contiguous from `previous`, and each chained to its predecessor.
 fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, DecodeError> {
     let previous = entry_id_from_proto(append.previous);
     let mut entries: Vec<Entry> =

@@ -8,7 +8,7 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 use super::WireError;
 use domain::naming::BUCKET_COUNT;
 
-/// Base weight allowed for a frame of any size.
+/// Decoded size that is allowed for a frame of any length, in weight units of about 64 bytes.
 const BASE_WEIGHT_MAX: usize = 65_536;
 /// A frame is allowed one additional unit of weight per this many bytes. The smallest metadata pair takes eight bytes,
 /// and a change also contains an address.
@@ -19,7 +19,7 @@ const BUCKET_REQUEST_BYTES_MAX: usize = 64 * BUCKET_COUNT;
 
 /// Schema of a message: which of its nested messages are counted, by field number.
 pub(super) struct MessageShape {
-    /// Memory usage of one such message, in units of about 64 bytes.
+    /// Memory usage of one decoded message, in units of about 64 bytes.
     weight: usize,
     bytes_max: usize,
     nested: &'static [(u32, &'static MessageShape)],
@@ -74,7 +74,7 @@ pub(super) fn check(frame: &[u8], shape: &MessageShape) -> Result<(), WireError>
     sum_nested_weights(frame, shape, &mut left)
 }
 
-/// Sums the weights of nested messages. The recursion depth is bounded by the shapes.
+/// Sums the weights of nested messages. The recursion depth is bounded by the message schemas.
 fn sum_nested_weights(mut message: &[u8], shape: &MessageShape, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;

@@ -53,7 +53,7 @@ fn services(watch: &NamingWatch) -> Vec<String> {
     names.collect()
 }
 
-/// Starts a pusher; the list of every service has this size.
+/// Starts the push task. The instance list of every service has the given size.
 fn start_pusher(bytes: usize) -> Arc<NamingPush> {
     let push = NamingPush::new(Arc::default());
     drop(tokio::spawn(Arc::clone(&push).run(move |_| bytes)));
@@ -100,7 +100,7 @@ async fn change_burst_is_coalesced_and_last_change_is_pushed() {
             last |= ms >= 699;
         }
     }
-    // The window of a hundred subscribers with 100 kB each is 220 ms.
+    // The coalescing window for a hundred subscribers with 100 kB each is 220 ms.
     assert_eq!((reported, last), (5, true));
     tokio::time::sleep(500 * MS).await;
     assert!(push.lock().pacing.is_empty());

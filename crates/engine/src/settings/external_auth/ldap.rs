@@ -28,7 +28,7 @@ const DEFAULT_ROLE: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
 pub struct Ldap {
     /// The LDAP servers. All have the same accounts; they are tried in this order.
     pub urls: Vec<LdapUrl>,
-    /// Whether connections without TLS are upgraded before anything is sent.
+    /// Whether plaintext connections are upgraded with StartTLS before anything is sent.
     pub starttls: bool,
     /// PEM file with the CA certificates for verifying the servers; defaults to the system trust store.
     pub authorities: Option<PathBuf>,
@@ -73,7 +73,7 @@ pub struct LdapUrl {
     pub is_tls: bool,
     /// Name or address; IPv6 addresses in brackets.
     pub host: String,
-    /// Port.
+    /// TCP port of the LDAP server.
     pub port: u16,
 }
 
@@ -158,8 +158,8 @@ impl RawLdapSettings {
         texts
     }
 
-    /// Returns a setting that has no effect without the LDAP URL. The r-nacos variables do not count: they have no
-    /// effect there either.
+    /// Returns a setting that has no effect without the LDAP URL. The r-nacos variables do not count: they
+    /// have no effect in r-nacos either.
     fn orphaned_setting(&self) -> Option<&'static str> {
         let given = [
             (BIND_DN, self.bind_dn.is_some()),
@@ -312,8 +312,8 @@ fn roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
     }
     let bare = roles.groups().find(|(_, group)| !group.contains('='));
     if let Some((_, group)) = bare.filter(|_| texts.group_base.is_none()) {
-        // Otherwise a group with this name anywhere in the directory would match, including one that another user can
-        // create.
+        // A base DN is required: otherwise a group with this name anywhere in the directory would match,
+        // including one that another user can create.
         let expected = format!(
             "required because group {group} is not a full DN: set this to the parent DN of the group, or use its \
              full DN"

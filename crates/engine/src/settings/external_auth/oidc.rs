@@ -21,7 +21,7 @@ pub const CALLBACK_PATHS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/logi
 /// The identity provider, and how its claims are mapped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Oidc {
-    /// The provider.
+    /// Type and URLs of the identity provider.
     pub provider: Provider,
     /// Client ID of this server at the provider.
     pub client_id: String,
@@ -64,7 +64,7 @@ pub enum Provider {
 }
 
 impl Provider {
-    /// Source of the accounts.
+    /// The URL that identifies the provider as the source of its accounts.
     pub fn source(&self) -> &str {
         match self {
             Provider::Issuer(issuer) => issuer,

@@ -258,7 +258,7 @@ async fn applications_authenticate_with_access_tokens() {
     ] {
         assert_eq!(program(claims.clone()).await, Some(Err(error)), "{claims}");
     }
-    // Tokens from other issuers are ignored, and without the setting all tokens are.
+    // Tokens from other issuers are ignored. Without a configured audience, all tokens are ignored.
     assert_eq!(
         program(json!({"iss": ISSUER, "aud": "api", "azp": "shop-ci"})).await,
         None

@@ -240,7 +240,7 @@ pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> Linke
 }
 
 impl LinkedPair {
-    /// Waits until both sides have seen the end of this kind of link and a new one that transfers frames.
+    /// Waits until both sides have seen the link of this kind close, and a new link transfers frames.
     pub(super) async fn wait_for_reconnect(&mut self, kind: LinkKind) {
         self.first.closed(&self.here[&kind]).await;
         self.second.closed(&self.there[&kind]).await;
@@ -289,7 +289,7 @@ impl LinkedNode {
     }
 }
 
-/// Node 2, with a membership of itself and `other`, at whose address nothing listens.
+/// Starts node 2 in a cluster with the member `other`, which is unreachable.
 pub(super) async fn node_with_unreachable_member(other: &Identity) -> LinkedNode {
     let node = LinkedNode::start(2);
     let member = raft::Member {
