@@ -1,10 +1,10 @@
-//! Deliberate bugs (feature `seeded-bugs`). Each disables one guard of the core.
+//! Deliberate bugs (feature `seeded-bugs`). Each disables one safety check of the Raft core.
 //!
 //! The simulator must detect every one of them, which shows that it would also find a real bug of the same kind.
 //! Without the feature no bug can be enabled, and every check for one is a constant `false`.
 
-/// A guard that can be disabled, named after the hazard it protects against. Comments in this crate refer to the
-/// hazards by these names.
+/// A bug that tests can inject by disabling one safety check. Each is named after a numbered hazard, and
+/// comments on the check refer to that name.
 ///
 /// Hazards R17, R50, R52 and a part of R44 are guarded outside of the core. Their bugs are seeded in the simulated disk
 /// and state machine (`tests/sim/bug.rs`).
@@ -58,7 +58,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    /// Every bug, in the order of the hazards.
+    /// All injectable bugs, in numerical order.
     pub const ALL: [Bug; 22] = [
         Bug::R1,
         Bug::R2,

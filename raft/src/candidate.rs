@@ -18,7 +18,8 @@ pub(crate) struct Candidate {
     asked: Term,
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
-    /// The write that makes the node's own vote durable. The vote counts only after this write (R1).
+    /// Token of the disk write that persists the node's own vote. The vote counts only after this write (see
+    /// `Bug::R1`).
     own_vote: Option<Token>,
     timer: Timer,
 }

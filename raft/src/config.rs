@@ -1,4 +1,4 @@
-//! Settings: times in ticks, limits in bytes and counts.
+//! Raft settings: timeouts in ticks, and size and count limits.
 
 use crate::error::ConfigError;
 
@@ -28,7 +28,7 @@ pub struct Config {
     /// Maximum size of applied and durable entries kept in memory for followers. A node without followers keeps none.
     /// Default 16 MiB.
     pub cache_bytes_max: usize,
-    /// Size of the log kept before the applied index for slow members. Default 64 MiB.
+    /// Size of the already applied log that is retained for slow followers. Default 64 MiB.
     pub retained_bytes_max: usize,
     /// Maximum size of a snapshot chunk. Default 1 MiB.
     pub chunk_bytes_max: usize,

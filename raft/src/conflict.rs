@@ -52,7 +52,8 @@ impl Core {
         if self.is_bug_injected(Bug::R54) {
             return true;
         }
-        // The first conflict with a leader is kept. Later appends would only report other indices.
+        // Keep only the first conflict with each leader; later appends would report the same conflict at
+        // other indices.
         if self.conflict.is_none_or(|known| known.leader != from) {
             self.conflict = Some(Conflict {
                 index,

@@ -1,4 +1,5 @@
-//! State common to all roles: the log, term and vote, cursors, and the effects being collected.
+//! State common to all roles: the log, term and vote, commit and applied indices, and the effects being
+//! collected.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +64,7 @@ pub(crate) struct Core {
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
     /// number (restart counter) at which this was detected.
     pub(crate) suspicion: Option<Boot>,
-    /// The write that clears the suspect state (possible data loss).
+    /// Token of the disk write that clears the suspect state (possible data loss).
     pub(crate) clearing: Option<Token>,
     /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
@@ -78,7 +79,7 @@ pub(crate) struct Core {
     pub(crate) making: Option<PendingSnapshot>,
     /// The snapshot being received or installed.
     pub(crate) receiving: Option<crate::receive::IncomingSnapshot>,
-    /// A compaction that waits for the checksum of its last entry, which is being read from disk.
+    /// A pending log compaction, waiting for the checksum of the last compacted entry to be read from disk.
     pub(crate) cutting: Option<(LoadId, EntryId)>,
 
     /// The latest known boot number (restart counter) of each member; replies sent before a member's latest restart are
@@ -89,19 +90,19 @@ pub(crate) struct Core {
     pub(crate) put_off: Option<Index>,
     /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
-    /// Index up to which every member has the log, as last reported by the leader.
+    /// Highest index replicated to all members, as last reported by the leader.
     pub(crate) everywhere: Index,
     /// Purpose of each pending read from disk.
     pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
     pub(crate) next_load: LoadId,
-    /// Proposals collected in this step batch, to be forwarded to the leader together.
+    /// Proposals collected since the effects were last taken, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
     /// Local reads that are waiting for a read index from the leader.
     pub(crate) asked: ForwardedReads,
 
-    /// Effects of the current step batch.
+    /// Effects collected since the driver last took them.
     pub(crate) out: Effects,
-    /// The write being assembled in the current step batch.
+    /// The next disk write, which is assembled until the driver takes the effects.
     pub(crate) draft: Persist,
     /// Whether any input was processed since the effects were last taken.
     pub(crate) is_dirty: bool,
@@ -152,8 +153,8 @@ impl Core {
         self.memberships.current()
     }
 
-    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the same ID
-    /// (R30).
+    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the
+    /// same ID (see `Bug::R30`).
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
         configuration.is_voter(self.id())
@@ -216,7 +217,7 @@ impl Core {
         }
     }
 
-    /// Sends a message that does not depend on any write.
+    /// Sends a message without waiting for any disk write.
     pub(crate) fn send(&mut self, to: NodeId, body: Body) {
         let message = self.build_message(body);
         self.out.send.push((to, message));
@@ -283,8 +284,8 @@ impl Core {
         self.out.configuration = Some(self.configuration().clone());
     }
 
-    /// Removes the entry at `from` and all after it: from memory, from the disk, from the memberships, and from what
-    /// pending writes will confirm.
+    /// Truncates the log at `from` (inclusive), in memory and on disk. Rolls back any truncated membership,
+    /// and prevents pending writes from marking the removed entries as durable.
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.committed,
@@ -315,7 +316,7 @@ impl Core {
 
     /// Resets the log to start after a snapshot whose file is complete and durable.
     pub(crate) fn reset_to_snapshot(&mut self, meta: &SnapshotMeta) {
-        // Committed entries are included in the snapshot. Everything else is no longer claimed to be durable.
+        // Committed entries are included in the snapshot. Uncommitted entries no longer count as durable.
         let promised = self.log.durable().min(self.committed);
         self.writes.truncate_from(self.committed.next());
         self.log.reset(
@@ -380,7 +381,7 @@ impl Core {
         }
     }
 
-    /// Handles entries that were read to be applied.
+    /// Handles committed entries that were loaded from disk to be applied.
     pub(crate) fn on_apply_loaded(&mut self, id: LoadId, loaded: LoadResult) {
         if self.apply_load != Some(id) {
             return;
@@ -392,8 +393,8 @@ impl Core {
             {
                 self.emit_entries_to_apply(entries);
             }
-            // The entries do not match the log. The reader reports such errors itself; this only prevents an immediate
-            // retry.
+            // The entries do not match the log. The log reader reports such errors itself; this only prevents
+            // an immediate retry.
             _ => self.apply_paused_until = self.now + 1,
         }
     }
@@ -497,7 +498,7 @@ impl Core {
         if cut <= self.log.base().id.index {
             return;
         }
-        let term = self.log.term(cut).expect("the compaction index is in the log");
+        let term = self.log.term(cut).expect("the compaction index must be in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
             Some(checksum) => self.compact_log_to(LogBase { id, checksum }),

@@ -15,14 +15,15 @@ use crate::types::{HardState, Index, LoadId, LogBase, NodeId, ReadId, Term, Toke
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Effects {
-    /// Messages that may be sent before anything below is durable. The transport should keep the order of messages to
-    /// the same member, but the core also works if it does not.
+    /// Messages that may be sent without waiting for `persist`. The transport should keep the order of
+    /// messages to the same member, but the core also works if it does not.
     pub send: Vec<(NodeId, Message)>,
-    /// A write. Writes must be performed in token order, without skipping any. Several may share one sync.
+    /// Data to write to disk. Writes must be performed in token order, without skipping any. Several may
+    /// share one sync.
     pub persist: Option<Persist>,
     /// Data to read from disk. Results are passed back as [`crate::Input::Loaded`], in any order.
     pub load: Vec<Load>,
-    /// The next committed entries, directly after the previous ones; empty if there are none. All of them are durable
+    /// The next committed entries, to be applied in order; empty if there are none. All of them are durable
     /// on this node.
     pub apply: Vec<Entry>,
     /// Local reads that may be served or were rejected.
@@ -49,15 +50,15 @@ pub struct Persist {
     pub reset_to: Option<SnapshotMeta>,
     /// Delete this entry and all after it.
     pub truncate_from: Option<Index>,
-    /// Entries to append. They follow directly after the remaining ones.
+    /// Entries to append. They directly follow the last entry that remains after any truncation.
     pub entries: Vec<Entry>,
     /// Term, vote and commit index. A changed term or vote must be durable, both in the log and in the storage's
     /// separate record of it, before `then_send` is sent.
     pub hard_state: Option<HardState>,
     /// Delete all entries up to and including this one. They are durable in the state machine.
     pub compact_to: Option<LogBase>,
-    /// This node has detected that it is missing entries it had acknowledged, and must record that it is suspect from
-    /// this process start on.
+    /// This node has detected that it is missing entries it had acknowledged, and must record its suspect
+    /// state (possible data loss) with the current boot number.
     pub raise_suspicion: bool,
     /// Clear the suspect state (possible data loss).
     pub clear_suspicion: bool,
@@ -69,7 +70,7 @@ pub struct Persist {
 /// A chunk of a snapshot file to write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkWrite {
-    /// The snapshot.
+    /// The snapshot that the chunk belongs to.
     pub meta: SnapshotMeta,
     /// Position of `data` in the file, in bytes. 0 begins a new file.
     pub offset: u64,
@@ -101,11 +102,11 @@ pub enum LoadTarget {
     },
     /// A chunk of a snapshot file.
     Chunk {
-        /// The snapshot.
+        /// The snapshot to read from.
         meta: SnapshotMeta,
-        /// Position of the first byte.
+        /// Offset of the chunk in the file, in bytes.
         offset: u64,
-        /// Number of bytes.
+        /// Maximum number of bytes to read.
         bytes_max: usize,
     },
 }
@@ -128,8 +129,8 @@ pub enum SnapshotWork {
         /// The snapshot must include this index.
         at_least: Index,
     },
-    /// The file is complete, and the log starts after it. Load it into the state machine and respond with
-    /// [`crate::Input::Installed`]. No entries are applied in the meantime.
+    /// A received snapshot file is complete, and the log starts after it. Load it into the state machine and
+    /// respond with [`crate::Input::Installed`]. No entries are applied in the meantime.
     Install(SnapshotMeta),
 }
 

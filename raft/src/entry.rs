@@ -36,8 +36,8 @@ impl EntryKind {
     }
 }
 
-/// An entry of the log. The leader that appends it creates all values ([`Entry::seal`]); other nodes store and forward
-/// them unchanged.
+/// An entry of the log. The leader that appends it sets all fields ([`Entry::seal`]); other nodes store and
+/// forward them unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Term and index.
@@ -79,12 +79,12 @@ impl Entry {
         self.id.index
     }
 
-    /// Term of the leader that appended it.
+    /// Term of the leader that appended the entry.
     pub fn term(&self) -> Term {
         self.id.term
     }
 
-    /// Size of the entry for all limits in bytes.
+    /// Size of the entry as counted against byte limits: the payload plus a fixed overhead.
     pub fn size_bytes(&self) -> usize {
         self.payload.len() + Entry::OVERHEAD_BYTES
     }

@@ -1,4 +1,4 @@
-//! Errors. A rejection is definitive: the proposal is not in the log and never will be.
+//! Error types of the Raft core. A rejection is definitive: the proposal is not in the log and never will be.
 
 use crate::types::NodeId;
 
@@ -38,7 +38,7 @@ pub enum Refusal {
     /// The address belongs to another member.
     #[error("the address is already used by node {0}")]
     AddressTaken(NodeId),
-    /// No voter would be left.
+    /// The change would remove the last voter.
     #[error("the last voter cannot be removed")]
     LastVoter,
     /// The target of a transfer cannot lead: it is a learner, may have lost data, is low on disk space, or lags too far

@@ -46,10 +46,10 @@ impl Follower {
 impl Core {
     // --- votes --------------------------------------------------------------------------------
 
-    /// Returns whether this node would grant the vote. A suspect node (one with possible data loss) never does, because
-    /// its log may be missing entries that it helped to commit. Neither does a node that knows no membership yet;
-    /// otherwise two nodes that have lost their data could elect each other. A learner may vote, because the
-    /// candidate's log may already contain the entry that promotes it (R6).
+    /// Returns whether this node would grant the vote. A suspect node (one with possible data loss) never
+    /// does, because its log may be missing entries that it helped to commit. Neither does a node that knows
+    /// no membership yet; otherwise two nodes that have lost their data could elect each other. A learner may
+    /// vote, because the candidate's log may already contain the entry that promotes it (see `Bug::R6`).
     fn may_grant_vote(&self, request: &VoteRequest) -> bool {
         let is_barred = self.is_bug_injected(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
@@ -119,7 +119,7 @@ impl Core {
                 return;
             }
             if !self.continues_checksum_chain(first) {
-                // A correct leader never sends such an append.
+                // A correct leader never sends an append that breaks the checksum chain.
                 return;
             }
         }
@@ -158,8 +158,9 @@ impl Core {
         }
     }
 
-    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of them; such
-    /// an append must change nothing, and in particular must not truncate the log (R12).
+    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of
+    /// them; such an append must change nothing, and in particular must not truncate the log (see
+    /// `Bug::R12`).
     fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.contains_entry(entry.id);
         entries
@@ -168,8 +169,9 @@ impl Core {
             .unwrap_or(entries.len())
     }
 
-    /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not lower than
-    /// that of the entry before. The append does not contain that term if it begins before the base.
+    /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not
+    /// lower than that of the entry before. An append that begins before the compaction point does not carry
+    /// the previous term.
     fn continues_checksum_chain(&self, first: &Entry) -> bool {
         let before = first.index().prev();
         let is_linked = self
@@ -180,8 +182,9 @@ impl Core {
     }
 
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
-    /// essential, so a follower that is low on space accepts all small entries, which include deletions, trims and
-    /// memberships; the disk reserve covers other small entries. At the critical level it accepts none.
+    /// essential, so a follower that is low on space accepts all small entries, which include deletions,
+    /// history trimming and membership changes; the disk reserve covers other small entries. At the critical
+    /// level it accepts none.
     fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
             DiskSpaceLevel::Ample => true,
@@ -193,7 +196,8 @@ impl Core {
         }
     }
 
-    /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable (R2).
+    /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable
+    /// (see `Bug::R2`).
     fn acknowledge_entries(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
@@ -225,8 +229,9 @@ impl Core {
         );
     }
 
-    /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while this node
-    /// could neither follow it nor be elected, because of pre-vote and check-quorum (R7).
+    /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while
+    /// this node could neither follow it nor be elected, because of pre-vote and check-quorum (see
+    /// `Bug::R7`).
     pub(crate) fn on_outdated_leader(&mut self, from: NodeId) {
         if self.is_bug_injected(Bug::R7) {
             return;
@@ -295,7 +300,7 @@ impl Core {
         if reply.asker != self.identity.boot {
             return;
         }
-        // That node was no longer the leader. The reads stay pending and are sent to the next leader.
+        // The responder was no longer the leader. The reads stay pending and are sent to the next leader.
         if matches!(reply.result, Err(Refusal::NoLeader | Refusal::NotLeader(_))) {
             return;
         }
@@ -338,8 +343,8 @@ fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configura
         if !is_next || !is_chained || entry.term() > core.term || core.is_too_large(&entry.payload) {
             return None;
         }
-        // Entries that are already in the log are only compared by ID. All entries after the first new one are new as
-        // well, because that one replaces everything from its index on.
+        // Entries that are already in the log are only compared by ID. All entries after the first new one
+        // are new as well, because appending it truncates the rest of the log.
         is_new |= !core.log.contains_entry(entry.id);
         if is_new {
             if !entry.is_intact() {

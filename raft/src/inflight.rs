@@ -63,18 +63,18 @@ impl Inflight {
     }
 }
 
-/// Sizes of consecutive entries whose sum is limited: uncommitted entries, or entries being applied. They are removed
-/// from the front.
+/// A FIFO queue of the sizes of consecutive entries, used to limit the total size of uncommitted or unapplied
+/// entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EntrySizeQueue {
-    /// Index of the first size; meaningless while `sizes` is empty.
+    /// Log index of the first entry in `sizes`; meaningless while `sizes` is empty.
     first: Index,
     sizes: VecDeque<u32>,
     bytes: usize,
 }
 
 impl EntrySizeQueue {
-    /// Sum of the sizes.
+    /// Total size of the queued entries, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -84,7 +84,7 @@ impl EntrySizeQueue {
         self.sizes.is_empty()
     }
 
-    /// Adds the next entry.
+    /// Records the size of the next log entry.
     pub(crate) fn push(&mut self, index: Index, bytes: usize) {
         if self.sizes.is_empty() {
             self.first = index;

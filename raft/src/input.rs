@@ -7,7 +7,7 @@ use crate::membership::Change;
 use crate::message::{Message, Proposal, SnapshotMeta};
 use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Token};
 
-/// An event. The driver must pass events in the order in which it observed them.
+/// An input event for the Raft core. The driver must pass events in the order in which it observed them.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// One tick of the driver's clock has passed. [`crate::Config`] defines times in ticks.
@@ -20,7 +20,7 @@ pub enum Input {
     Change {
         /// ID chosen by the caller, echoed in [`crate::Effects::outcomes`].
         id: ProposalId,
-        /// The change.
+        /// The requested membership change.
         change: Change,
     },
     /// Local linearizable reads that need a read index.

@@ -29,18 +29,20 @@ pub(crate) struct Leader {
     noop: Index,
     /// Ticks since the last heartbeat.
     pub(crate) heartbeat_elapsed: u32,
-    /// Number of the newest heartbeat. Strictly increasing within the term.
+    /// Sequence number of the latest heartbeat. Strictly increasing within the term.
     pub(crate) round: u64,
     pub(crate) reads: LeaderReads,
     pub(crate) transfer: Option<Transfer>,
     /// Sizes of the entries appended by this leader but not committed.
     uncommitted: EntrySizeQueue,
-    /// Set when the leader must step down at the end of the step batch, because it has lost its quorum or was removed.
+    /// Set when the leader must step down after the current batch of inputs, because it has lost its quorum
+    /// or was removed.
     is_over: bool,
 }
 
 impl Leader {
-    /// Starts a term. Appends the no-op (paper §8, R4) and initially assumes that every peer has the complete log.
+    /// Starts a term. Appends the no-op (paper §8; see `Bug::R4`) and initially assumes that every peer
+    /// has the complete log.
     pub(crate) fn new(core: &mut Core) -> Leader {
         let mut leader = Leader {
             peers: BTreeMap::new(),
@@ -196,7 +198,8 @@ impl Leader {
             return space;
         }
         let bytes = self.uncommitted.bytes() + proposal.payload.len() + Entry::OVERHEAD_BYTES;
-        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest ones could starve.
+        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest entries could
+        // starve.
         let is_over = bytes > core.config.uncommitted_bytes_max && !self.uncommitted.is_empty();
         is_over.then_some(Refusal::Overloaded)
     }
@@ -240,9 +243,9 @@ impl Leader {
         Ok(self.append_configuration(core, next))
     }
 
-    /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new leader,
-    /// which does not know the commit index yet, could start a change that overlaps with one of its predecessor (R4,
-    /// R5; Ongaro's note of 2015).
+    /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new
+    /// leader, which does not know the commit index yet, could start a change that overlaps with a change of
+    /// the previous leader (Ongaro's note of 2015; see `Bug::R4`, `Bug::R5`).
     fn change_rejection(&self, core: &Core) -> Option<Refusal> {
         if !self.is_noop_committed(core) && !core.is_bug_injected(Bug::R4) {
             return Some(Refusal::TermNotCommitted);
@@ -335,8 +338,8 @@ impl Leader {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
-                // The next heartbeat retries, or in snapshot mode the next progress query. An earlier retry is useless,
-                // because free space does not change that fast.
+                // Retry at the next heartbeat or, during a snapshot transfer, at the next progress query. An
+                // earlier retry is useless, because free space does not change that fast.
                 if matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                     return;
                 }
@@ -397,8 +400,9 @@ impl Leader {
         }
     }
 
-    /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current term. An
-    /// older entry may still be replaced even if a majority has stored it (paper §5.4.2 and figure 8; R3).
+    /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current
+    /// term. An older entry may still be replaced even if a majority has stored it (paper §5.4.2 and figure
+    /// 8; see `Bug::R3`).
     pub(crate) fn maybe_commit(&mut self, core: &mut Core) {
         let own = if core.is_bug_injected(Bug::R2) {
             core.log.last().index
@@ -430,8 +434,8 @@ impl Leader {
             self.on_noop_committed(core);
         }
         if core.memberships.index() <= core.committed && !core.is_voter() {
-            // The leader's own removal is committed (thesis §4.2.2). The messages of this step batch notify the other
-            // members.
+            // The leader's own removal is committed (thesis §4.2.2). The messages sent before it steps down
+            // notify the other members.
             self.is_over = true;
         }
     }
@@ -534,7 +538,7 @@ impl Leader {
 
     // --- end of a step batch, and stepping down -----------------------------------------------
 
-    /// Performs the follow-up work for all inputs of a step batch, once per batch.
+    /// Performs the work that is deferred until the end of a batch of inputs.
     pub(crate) fn finish_step_batch(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);

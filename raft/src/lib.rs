@@ -7,13 +7,13 @@
 //!
 //! This page is the contract between the core and its driver: it should be enough to write another driver.
 //!
-//! # A turn
+//! # The driver loop
 //!
 //! ```text
 //! loop {
-//!     wait for one input; step it; step everything else that is there already
-//!     let effects = raft.take_effects();   // gathered over all of these
-//!     start all of it; nothing below waits for anything else in the same turn
+//!     wait for one input; step it; step all other queued inputs
+//!     let effects = raft.take_effects();   // the combined effects of these inputs
+//!     start all effects; none waits for another effect of the same iteration
 //! }
 //! ```
 //!
@@ -22,7 +22,7 @@
 //! may defer `Raft::deferrable_ticks` ticks. [`Raft::has_effects`] is true after every step until the effects are
 //! taken; the effects may be empty.
 //!
-//! # What the owner does with effects
+//! # Handling effects
 //!
 //! | field | action | response |
 //! |---|---|---|
@@ -59,7 +59,7 @@
 //!     [`Input::SnapshotRefused`] before that chunk's [`Input::Persisted`], and removes the chunk's [`SnapshotReply`]
 //!     from `then_send`. This is the only message that may be withheld (R15).
 //!
-//! # What the core promises
+//! # Guarantees
 //!
 //! - Entries in `apply` are committed and durable on this node (min(commit, durable)), contiguous, each
 //!   exactly once per run, within [`Config::unapplied_bytes_max`] of unconfirmed bytes.
@@ -73,7 +73,7 @@
 //! - No message causes a panic: malformed ones are dropped. Violated internal invariants, and drivers that break the
 //!   rules above, do cause a panic, in release builds too.
 //!
-//! # What the owner must not do
+//! # What the driver must not do
 //!
 //! - Use a [`ProposalId`] or a [`ReadId`] twice, *even in another boot or incarnation* of the node or for a retry of
 //!   the same command. Replies are matched by these IDs, may arrive late or twice, and may be meant for an earlier
@@ -91,7 +91,7 @@
 //! that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always written. A member that
 //! is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it does not campaign.
 //!
-//! # Suspicion
+//! # Suspected data loss
 //!
 //! A node that may have lost acknowledged entries is *suspect*: it starts with [`RecoveredState::suspicion`] and reports
 //! this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0, count
@@ -104,13 +104,13 @@
 //! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this entry marks
 //! itself as suspect ([`Persist::raise_suspicion`]; R53).
 //!
-//! # Members that are behind
+//! # Lagging members
 //!
 //! A leader compacts its log ([`Input::Compact`]) only as far as responsive members have it, or will have it from the
 //! snapshot that they are receiving, however long that takes (R55). [`Input::KeepMax`] limits the bytes retained this
 //! way; nothing is retained on a disk that is low on space.
 //!
-//! # Words
+//! # Terminology
 //!
 //! - *last, durable, committed, applied*: the last index in memory; that survives a crash; that no leader can
 //!   overwrite; that the state machine has confirmed. applied <= min(committed, durable), and both <= last.
@@ -121,7 +121,7 @@
 //! - *incarnation, boot*: a random number that a node chooses when its data directory is created; a counter of its
 //!   starts.
 //!
-//! # What it follows
+//! # References
 //!
 //! | topic | modules | source |
 //! |---|---|---|

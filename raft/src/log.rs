@@ -17,10 +17,11 @@ use crate::entry::{Entry, EntryKind};
 use crate::recovered::RecoveredState;
 use crate::types::{Checksum, EntryId, Index, LogBase, Term};
 
-/// Terms, cursors and newest entries of the log.
+/// The in-memory part of the Raft log: its terms, its last and durable indices, and a cache of the newest
+/// entries.
 #[derive(Debug)]
 pub(crate) struct Log {
-    /// The last entry that is no longer in the log.
+    /// The last compacted entry.
     base: LogBase,
     /// First index and term of each run of entries with the same term, ascending in both.
     runs: VecDeque<(Index, Term)>,
@@ -54,7 +55,7 @@ impl Log {
         let runs = VecDeque::from(recovered.terms.clone());
         if last.index == base.id.index {
             assert!(last == base.id, "an empty log must end at its compaction point");
-            assert!(runs.is_empty(), "an empty log has no terms");
+            assert!(runs.is_empty(), "an empty log must have no term ranges");
         } else {
             assert!(
                 runs.front().is_some_and(|run| run.0 == base.id.index.next()),
@@ -103,7 +104,7 @@ impl Log {
         self.cache.front().map_or(self.last.index.next(), Entry::index)
     }
 
-    /// Term of the entry at `index`. Known for the base and all entries after it.
+    /// Term of the entry at `index`. Known for the last compacted entry and all later entries.
     pub(crate) fn term(&self, index: Index) -> Option<Term> {
         if index > self.last.index || index < self.base.id.index {
             return None;
@@ -111,7 +112,7 @@ impl Log {
         if index == self.base.id.index {
             return Some(self.base.id.term);
         }
-        // Most lookups hit the newest run.
+        // Most lookups are for entries of the latest term.
         if let Some((first, term)) = self.runs.back()
             && *first <= index
         {
@@ -122,7 +123,7 @@ impl Log {
         Some(self.runs[after - 1].1)
     }
 
-    /// Returns whether the log contains this entry, or has it as its base.
+    /// Returns whether the log contains this entry, or was compacted exactly up to it.
     pub(crate) fn contains_entry(&self, id: EntryId) -> bool {
         self.term(id.index) == Some(id.term)
     }
@@ -193,9 +194,9 @@ impl Log {
             "truncation at {from} reaches the compaction point {}",
             self.base.id.index
         );
-        assert!(from <= self.last.index, "nothing to truncate at {from}");
+        assert!(from <= self.last.index, "truncation index {from} is beyond the end of the log");
         let kept = from.prev();
-        let term = self.term(kept).expect("the entry before a truncation exists");
+        let term = self.term(kept).expect("the entry before the truncation point must be in the log");
         if let Some(known) = self.checksum(kept) {
             assert!(
                 known == previous,
@@ -280,7 +281,7 @@ impl Log {
             .max(self.base.id.index)
     }
 
-    /// Approximate last index before the newest `bytes` of the log.
+    /// Returns the approximate index after which the log contains `bytes` bytes.
     pub(crate) fn index_before_last_bytes(&self, bytes: u64) -> Index {
         let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         self.sizes
@@ -361,9 +362,9 @@ const SIZE_SAMPLES_PER_WINDOW: u64 = 128;
 /// Approximate size of the log up to each index.
 #[derive(Debug)]
 struct SizeSamples {
-    /// Index and size up to and including it, ascending in both. Never empty.
+    /// Samples of a log index and the cumulative size up to that index, in ascending order. Never empty.
     marks: VecDeque<(Index, u64)>,
-    /// Size up to the last entry.
+    /// Cumulative size of the log up to its last entry.
     total: u64,
     /// Number of bytes between two samples.
     step: u64,
@@ -402,7 +403,8 @@ impl SizeSamples {
         while self.marks.len() > 1 && self.marks.back().is_some_and(|mark| mark.0 >= from) {
             self.marks.pop_back();
         }
-        // The size between the last sample and the truncation point is lost, which is less than one step.
+        // The bytes between the last sample and the truncation point are no longer counted. The error is less
+        // than one sampling interval.
         self.total = self.marks.back().map_or(0, |mark| mark.1);
     }
 
@@ -443,7 +445,7 @@ impl SizeSamples {
     }
 }
 
-/// Linear interpolation between two points. Returns the value of the left one if both have the same position.
+/// Linear interpolation between two points. Returns the y value of `left` if both points have the same x.
 fn interpolate(x: u64, left: (u64, u64), right: (u64, u64)) -> u64 {
     if right.0 <= left.0 || x <= left.0 {
         return left.1;

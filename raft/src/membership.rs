@@ -46,13 +46,13 @@ pub enum Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
     /// The input is truncated.
-    #[error("the configuration is truncated")]
+    #[error("the membership configuration is truncated")]
     Short,
     /// The configuration was written by a newer version.
     #[error("unknown configuration format {0}")]
     Version(u8),
     /// The bytes are invalid or contain more than one configuration.
-    #[error("the configuration is malformed")]
+    #[error("the membership configuration is malformed")]
     Malformed,
 }
 
@@ -134,7 +134,7 @@ impl Configuration {
 
     /// A joint configuration in which the learner becomes a voter.
     pub(crate) fn with_promoted_learner(&self, learner: NodeId) -> Configuration {
-        assert!(!self.is_joint(), "a joint configuration must be left first");
+        assert!(!self.is_joint(), "cannot promote a learner during joint consensus");
         assert!(self.is_learner(learner), "node {learner} is not a learner");
         let mut next = self.clone();
         next.outgoing = self.voters.clone();
@@ -142,9 +142,10 @@ impl Configuration {
         next
     }
 
-    /// The configuration after a joint one. Nodes that were only outgoing voters are removed.
+    /// Returns the final configuration after joint consensus. Nodes that were only outgoing voters are
+    /// removed.
     pub(crate) fn leave_joint(&self) -> Configuration {
-        assert!(self.is_joint(), "only a joint configuration can be left");
+        assert!(self.is_joint(), "cannot leave joint consensus: the configuration is not joint");
         let mut next = self.clone();
         for id in &self.outgoing {
             if !self.voters.contains(id) {
@@ -323,19 +324,20 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// All memberships in the log: the one in effect at its base and all later ones.
+/// All memberships in the log: the one in effect at the compaction point and all later ones.
 ///
-/// A configuration takes effect as soon as it is appended (thesis §4.1), so the last one applies. If its entry is
-/// truncated, the previous one takes effect again (R5).
+/// A configuration takes effect as soon as it is appended (thesis §4.1), so the last one applies. If its
+/// entry is truncated, the previous one takes effect again (see `Bug::R5`).
 #[derive(Clone, Debug)]
 pub(crate) struct Memberships {
-    /// Index and configuration, ascending by index. Never empty; the first one is at or before the base of the log.
+    /// Index and configuration, ascending by index. Never empty; the first one is at or before the compaction
+    /// point.
     history: Vec<(Index, Configuration)>,
 }
 
 impl Memberships {
-    /// Creates the history from the memberships found on disk. There is none at the log base if the log was never
-    /// compacted.
+    /// Creates the history from the memberships found on disk. There is no membership at the compaction point
+    /// if the log was never compacted.
     pub(crate) fn new(recovered: Vec<(Index, Configuration)>, base: Index) -> Memberships {
         let mut history = recovered;
         if history.first().is_none_or(|(index, _)| *index > base) {
@@ -362,7 +364,7 @@ impl Memberships {
         self.history[self.history.len() - 1].0
     }
 
-    /// The membership in effect at `index`; `None` before the base of the log.
+    /// The membership in effect at `index`; `None` before the compaction point.
     pub(crate) fn configuration_at_index(&self, index: Index) -> Option<&Configuration> {
         self.history
             .iter()

@@ -39,7 +39,7 @@ pub struct Sender {
     pub space: DiskSpaceLevel,
 }
 
-/// Contents of messages. Each request is followed by its reply.
+/// The body of a Raft message. Each request variant is followed by its reply variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// Asks whether the receiver would vote for the sender. Does not change the receiver.
@@ -134,8 +134,8 @@ pub enum AppendReply {
 pub struct Heartbeat {
     /// The leader's commit index, limited to what this follower is known to have.
     pub commit: Index,
-    /// Strictly increasing within a term. A reply proves that the sender was still the leader when this heartbeat was
-    /// sent.
+    /// Heartbeat sequence number, strictly increasing within a term. A reply proves that the sender was still
+    /// the leader when this heartbeat was sent.
     pub round: u64,
     /// The last entry that the receiver has acknowledged to this leader, if any.
     pub held: Option<AcknowledgedEntry>,
@@ -148,9 +148,9 @@ pub struct Heartbeat {
 /// during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcknowledgedEntry {
-    /// The incarnation that has acknowledged it.
+    /// Incarnation of the member that acknowledged the entry.
     pub incarnation: Incarnation,
-    /// The entry; term 0 if the leader has already removed it from its log.
+    /// ID of the acknowledged entry; its term is 0 if the leader has already compacted it.
     pub entry: EntryId,
 }
 
@@ -159,7 +159,7 @@ pub struct AcknowledgedEntry {
 pub struct HeartbeatReply {
     /// Round number of the acknowledged heartbeat.
     pub round: u64,
-    /// The follower's last durable index. It restarts a replication whose last message was lost.
+    /// The follower's last durable index. The leader uses it to resume replication after a lost message.
     pub durable: Index,
 }
 
@@ -168,7 +168,7 @@ pub struct HeartbeatReply {
 pub struct SnapshotMeta {
     /// Last entry included in the snapshot.
     pub last: EntryId,
-    /// Checksum of that entry, with which the following log continues.
+    /// Checksum of the last included entry, from which the log's checksum chain continues.
     pub checksum: Checksum,
     /// The membership in effect at `last`.
     pub configuration: Configuration,
@@ -195,7 +195,7 @@ pub struct SnapshotChunk {
 /// A receiver's progress with a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotReply {
-    /// `meta.last` of the snapshot.
+    /// Last entry of the snapshot, which identifies it.
     pub last: EntryId,
     /// The receiver has written everything before this offset and expects the chunk that starts here.
     pub next_offset: u64,
@@ -211,7 +211,7 @@ pub struct SnapshotReply {
 pub struct Proposal {
     /// ID chosen by the proposer.
     pub id: ProposalId,
-    /// The command.
+    /// The encoded state machine command.
     pub payload: Bytes,
     /// Whether the command is accepted even if disk space is low, because it frees space or is needed to keep the
     /// cluster working.
@@ -221,7 +221,7 @@ pub struct Proposal {
 /// Result of a proposal, as far as the leader knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalOutcome {
-    /// The proposal.
+    /// ID of the proposal.
     pub id: ProposalId,
     /// The entry, which is appended but not yet committed; or the reason for a definitive rejection.
     pub result: Result<EntryId, Refusal>,

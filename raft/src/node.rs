@@ -179,8 +179,8 @@ impl Raft {
         }
     }
 
-    /// The membership that was in effect at `index`, which must not be before the base of the log. A snapshot that ends
-    /// at `index` must contain this membership.
+    /// The membership that was in effect at `index`, which must not be before the compaction point. A
+    /// snapshot that ends at `index` must contain this membership.
     pub fn configuration_at(&self, index: Index) -> Option<&Configuration> {
         self.core.memberships.configuration_at_index(index)
     }
@@ -404,7 +404,8 @@ impl Raft {
         if message.term > self.core.term {
             return match &message.body {
                 Body::PreVote(_) => true,
-                // The higher term is ignored, too. Otherwise a node that cannot reach the leader would disrupt it.
+                // Ignore the request and its higher term. Otherwise a node that cannot reach the leader would
+                // disrupt the cluster.
                 Body::Vote(request) if !request.transfer && self.has_live_leader() => false,
                 body => {
                     let leader = is_from_leader(body).then_some(from);
@@ -552,8 +553,8 @@ impl Raft {
         }
     }
 
-    /// Handles the leader's confirmation that this node again has everything it may have acknowledged. The node stops
-    /// being suspect once this is persisted locally.
+    /// Handles the leader's confirmation that this node has recovered all entries that it may have
+    /// acknowledged. The node counts towards quorums again once it has persisted the confirmation.
     fn on_suspicion_cleared(&mut self, from: NodeId, cleared: SuspicionCleared) {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
@@ -606,8 +607,8 @@ impl Raft {
         for id in ids {
             match &mut self.role {
                 Role::Leader(leader) => leader.queue_read(&mut self.core, PendingRead { asker: None, id }),
-                // If committed data of this node differs from the leader's, an index of that leader says nothing
-                // about the local log.
+                // If this node's committed entries conflict with the leader's, the leader's read index is not
+                // valid for the local log.
                 _ if !has_leader || self.core.conflict.is_some() => {
                     self.core.emit_read_outcome(id, Err(Refusal::NoLeader));
                 }
@@ -745,17 +746,17 @@ fn not_leader_rejection(leader: Option<NodeId>) -> Refusal {
     leader.map_or(Refusal::NoLeader, Refusal::NotLeader)
 }
 
-/// Messages that only the leader of a term sends to its followers.
+/// Returns whether only a leader sends this kind of message.
 fn is_from_leader(body: &Body) -> bool {
     matches!(body, Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_))
 }
 
-/// Requests of a candidate.
+/// Returns whether the message is a vote or pre-vote request.
 fn is_from_candidate(body: &Body) -> bool {
     matches!(body, Body::PreVote(_) | Body::Vote(_))
 }
 
-/// Replies that the receiver counts as votes or as replicas of entries.
+/// Returns whether the message is a reply that counts as a vote or an acknowledgement.
 fn is_reply(body: &Body) -> bool {
     matches!(
         body,
@@ -767,7 +768,7 @@ fn is_reply(body: &Body) -> bool {
     )
 }
 
-/// Requests that only members may send to a leader.
+/// Returns whether the message is a forwarded client request, which only members may send.
 fn is_client_request(body: &Body) -> bool {
     matches!(body, Body::Forward(_) | Body::ReadIndex(_))
 }

@@ -73,8 +73,8 @@ pub(crate) struct SuspectPeerState {
     pub(crate) target: Option<Index>,
 }
 
-/// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in correct
-/// operation (R44, R53).
+/// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in
+/// correct operation (see `Bug::R44`, `Bug::R53`).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StaleAckBugs {
     /// Keep relying on acknowledgements after the peer has restarted.
@@ -91,7 +91,7 @@ pub(crate) struct CatchUpRound {
     pub(crate) target: Index,
     /// Tick at which the round began.
     pub(crate) started: u64,
-    /// Whether the target was reached in time.
+    /// Whether the learner reached `target` within an election timeout.
     pub(crate) is_done: bool,
 }
 
@@ -124,7 +124,7 @@ impl Progress {
         }
     }
 
-    /// Index that counts towards a quorum.
+    /// The match index that counts towards the commit quorum; 0 while the peer may have lost data.
     pub(crate) fn counted_match_index(&self) -> Index {
         if self.suspect.is_some() {
             Index(0)
@@ -170,7 +170,7 @@ impl Progress {
         true
     }
 
-    /// Requests a new confirmation of everything that the peer has acknowledged, beginning at the end.
+    /// Makes the peer acknowledge its log again, by probing backwards from the last acknowledged entry.
     fn require_reconfirmation(&mut self, keep_match: bool) {
         self.round.is_done = false;
         if self.matched > Index(0) && !keep_match {
@@ -181,8 +181,8 @@ impl Progress {
         self.restart_replication();
     }
 
-    /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet, the
-    /// current guess is kept, since a rejection will correct it.
+    /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet,
+    /// `next` is kept, since a rejection will correct it.
     pub(crate) fn restart_replication(&mut self) {
         let next = if self.matched == Index(0) {
             self.next
@@ -192,7 +192,7 @@ impl Progress {
         self.become_probe(next);
     }
 
-    /// Begins to probe at `next`.
+    /// Switches to probe mode, starting at index `next`.
     pub(crate) fn become_probe(&mut self, next: Index) {
         self.mode = ReplicationMode::Probe {
             is_waiting: false,

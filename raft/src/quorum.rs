@@ -55,7 +55,7 @@ impl Configuration {
         }
     }
 
-    /// Counts the votes. `None` stands for a voter that has not replied.
+    /// Counts the votes. `None` represents a voter that has not replied.
     pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> VoteTally {
         if self.has_quorum(|id| vote(id) == Some(true)) {
             return VoteTally::Won;

@@ -4,17 +4,18 @@
 //! responds to all reads of the round together. A follower requests the index from the leader and serves the read
 //! itself.
 //!
-//! Round numbers are never reused within a term. Read IDs are never reused, and replies contain the boot number of the
-//! requesting node (R9). "Never" includes other incarnations: while a round waits for its quorum, the requesting node
-//! may lose its data and rejoin with the same ID and possibly the same boot number.
+//! Round numbers are never reused within a term. Read IDs are never reused, and replies contain the boot
+//! number of the requesting node (see `Bug::R9`). "Never" includes other incarnations: while a round waits
+//! for its quorum, the requesting node may lose its data and rejoin with the same ID and possibly the same
+//! boot number.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::error::Refusal;
 use crate::types::{Boot, Index, NodeId, ReadId};
 
-/// Maximum number of concurrent rounds. More would not reduce latency, because the network delay dominates. With fewer,
-/// a read might wait for two round trips.
+/// Maximum number of concurrent heartbeat rounds for reads. More would not reduce latency, because the
+/// network delay dominates. With fewer, a read might wait for two round trips.
 const ROUNDS_MAX: usize = 4;
 
 /// A read that is pending on the leader.
@@ -38,9 +39,9 @@ struct ReadRound {
 /// Reads that are pending on a leader.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderReads {
-    /// Reads that are not part of a round yet, with their arrival tick; oldest first.
+    /// Reads that are not assigned to a heartbeat round yet, with their arrival tick; oldest first.
     waiting: Vec<(u64, PendingRead)>,
-    /// Rounds in progress, oldest first.
+    /// Heartbeat rounds that are waiting for a quorum, oldest first.
     rounds: VecDeque<ReadRound>,
     /// Total number of pending reads.
     count: usize,
@@ -50,7 +51,7 @@ impl LeaderReads {
     /// Queues a read.
     ///
     /// # Errors
-    /// [`Refusal::Overloaded`] if there are too many.
+    /// [`Refusal::Overloaded`] if too many reads are pending.
     pub(crate) fn add(&mut self, reader: PendingRead, now: u64, readers_max: usize) -> Result<(), Refusal> {
         if self.count >= readers_max {
             return Err(Refusal::Overloaded);
@@ -60,7 +61,7 @@ impl LeaderReads {
         Ok(())
     }
 
-    /// Returns whether a round should be started for queued reads.
+    /// Returns whether a heartbeat round should be started for queued reads.
     pub(crate) fn should_start_round(&self) -> bool {
         !self.waiting.is_empty() && self.rounds.len() < ROUNDS_MAX
     }
@@ -73,7 +74,7 @@ impl LeaderReads {
         !self.rounds.is_empty()
     }
 
-    /// Adds the queued reads to the round that is about to be sent.
+    /// Adds the queued reads to the heartbeat round that is about to be sent.
     pub(crate) fn start_round(&mut self, number: u64, index: Index) {
         assert!(
             self.rounds.back().is_none_or(|round| round.number < number),
@@ -87,7 +88,8 @@ impl LeaderReads {
         });
     }
 
-    /// Removes and returns the reads whose round was acknowledged by a quorum, with their read index.
+    /// Removes and returns the reads whose heartbeat round was acknowledged by a quorum, with their read
+    /// index.
     pub(crate) fn take_confirmed_reads(&mut self, echoed: u64) -> Vec<(Index, Vec<PendingRead>)> {
         let mut served = Vec::new();
         while let Some(round) = self.rounds.pop_front_if(|round| round.number <= echoed) {
@@ -121,9 +123,10 @@ impl LeaderReads {
 /// A local read that is waiting for the leader's reply.
 #[derive(Clone, Copy, Debug)]
 struct ForwardedRead {
-    /// Arrival tick.
+    /// Tick at which the read was requested.
     since: u64,
-    /// Tick of the last request to the leader; `None` if the request is due at the end of this step batch.
+    /// Tick of the last request to the leader; `None` if the request must be sent after the current batch of
+    /// inputs.
     sent_at: Option<u64>,
 }
 
@@ -131,7 +134,7 @@ struct ForwardedRead {
 #[derive(Debug, Default)]
 pub(crate) struct ForwardedReads {
     readers: BTreeMap<ReadId, ForwardedRead>,
-    /// Whether a request must be sent at the end of this step batch.
+    /// Whether a read index request must be sent after the current batch of inputs.
     is_due: bool,
 }
 
@@ -156,7 +159,7 @@ impl ForwardedReads {
         self.readers.remove(&id).is_some()
     }
 
-    /// The reads to send to the leader in this step batch.
+    /// Returns the reads whose read index request must be sent to the leader now.
     pub(crate) fn take_due(&mut self, now: u64) -> Vec<ReadId> {
         if !std::mem::take(&mut self.is_due) {
             return Vec::new();

@@ -1,9 +1,9 @@
 //! Receiving a snapshot and resetting the log to it.
 //!
-//! The steps must happen in this order (R15):
+//! The steps must happen in this order (see `Bug::R15`):
 //!
 //! 1. The chunks are written in order. Each is acknowledged once it is durable.
-//! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to_snapshot`).
+//! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to`).
 //! 3. When that is durable, the state machine loads the file ([`crate::SnapshotWork::Install`]).
 //! 4. Then the leader is notified, and applying continues.
 //!
@@ -42,7 +42,7 @@ enum InstallStage {
 }
 
 impl Core {
-    /// Returns whether the log starts after a state that the state machine has not loaded yet.
+    /// Returns whether the log was reset to a snapshot that the state machine has not loaded yet.
     pub(crate) fn is_installing(&self) -> bool {
         self.receiving.as_ref().is_some_and(|receiving| {
             matches!(
@@ -119,7 +119,7 @@ impl Core {
         }
     }
 
-    /// Writes a chunk if it is the next one.
+    /// Writes a snapshot chunk if it starts at the expected offset.
     fn accept_chunk(&mut self, chunk: SnapshotChunk) {
         let token = self.writes.next_token();
         let is_reset_early = self.is_bug_injected(Bug::R15);
@@ -138,7 +138,7 @@ impl Core {
             receiving.stage = InstallStage::Completing(token);
         }
         let (offset, data) = match self.draft.chunk.take() {
-            // Two consecutive chunks in one step batch are combined into one write.
+            // Two consecutive chunks in one batch of inputs are combined into one write.
             Some(earlier) if earlier.meta == chunk.meta && chunk.offset > 0 => {
                 (earlier.offset, concat_bytes(&earlier.data, &chunk.data))
             }

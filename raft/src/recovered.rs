@@ -21,21 +21,22 @@ pub struct Identity {
 pub struct RecoveredState {
     /// Term, vote and commit index.
     pub hard_state: HardState,
-    /// The last entry that is no longer in the log.
+    /// The last compacted entry.
     pub base: LogBase,
     /// First index and term of each run of entries with the same term, ascending; empty for an empty log.
     pub terms: Vec<(Index, Term)>,
-    /// Cumulative size of the log from its base up to selected entries, ascending, by [`crate::Entry::size_bytes`].
-    /// Includes the last entry. If empty, the log is assumed to have its maximum size.
+    /// Cumulative size of the log from the compaction point up to sampled entries, ascending, by
+    /// [`crate::Entry::size_bytes`]. Includes the last entry. If empty, the log is assumed to have its
+    /// maximum size.
     pub sizes: Vec<(Index, u64)>,
-    /// Last entry; equal to the base for an empty log.
+    /// Last log entry; equal to `base` if the log is empty.
     pub last: EntryId,
     /// Checksum of the last entry.
     pub last_checksum: Checksum,
-    /// The membership in effect at the base and all later ones in the log, with their indices, ascending. Empty for a
-    /// node that has never received a membership.
+    /// The membership in effect at the compaction point and all later ones in the log, with their indices,
+    /// ascending. Empty for a node that has never received a membership.
     pub configurations: Vec<(Index, Configuration)>,
-    /// Last entry applied to the state machine; not lower than the base.
+    /// Last entry applied to the state machine; not lower than the compaction point.
     pub applied: Index,
     /// The newest complete snapshot file, if there is one.
     pub snapshot: Option<SnapshotMeta>,

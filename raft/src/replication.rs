@@ -1,8 +1,8 @@
 //! Decides which entries to send to each peer (paper §5.3, thesis §10.2).
 //!
-//! This runs once at the end of a step batch, so that all its proposals share their messages. A peer is probed until
-//! its match index is known. Then entries are pipelined, within a window. A peer that needs entries no longer in the
-//! log gets a snapshot.
+//! This runs once at the end of a batch of inputs, so that all its proposals share their messages. A peer is
+//! probed until its match index is known. Then entries are pipelined, within a window. A peer that needs
+//! entries no longer in the log gets a snapshot.
 
 use crate::core::{Core, LoadPurpose};
 use crate::effects::LoadTarget;
@@ -22,7 +22,7 @@ pub(crate) const LOW_SPACE_BATCH_BYTES_MAX: usize = 64 << 10;
 enum ReplicationStep {
     /// Send nothing until the peer replies.
     Wait,
-    /// Send at most the commit index.
+    /// There are no entries to send; only announce the commit index if it has advanced.
     Idle,
     /// A probe that checks whether the logs match before `next`.
     Probe,
@@ -69,7 +69,8 @@ impl Leader {
         }
     }
 
-    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unacknowledged may be lost (R14).
+    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unacknowledged may be lost
+    /// (see `Bug::R14`).
     ///
     /// A slow disk looks the same: the peer has received the entries and is waiting for the sync. So the entries are
     /// not resent immediately. An empty append is sent instead, which the peer rejects if it is missing the entries, or
@@ -116,7 +117,7 @@ impl Leader {
         peer.become_probe(meets_at.next().min(asked));
     }
 
-    /// Handles a possible message loss: no in-flight message to the peer is relied on.
+    /// Handles a possible message loss by treating all in-flight messages to the peer as lost.
     pub(crate) fn on_unreachable(&mut self, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -128,7 +129,7 @@ impl Leader {
         }
     }
 
-    /// Handles entries that were read for a peer.
+    /// Handles entries that were loaded from disk to be sent to a peer.
     pub(crate) fn on_entries_loaded(
         &mut self,
         core: &mut Core,
@@ -192,8 +193,8 @@ fn next_step(peer: &Progress, core: &Core) -> ReplicationStep {
     }
 }
 
-/// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would reject it after each
-/// heartbeat, and a large entry would be sent ten times a second in vain.
+/// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would reject it after
+/// each heartbeat, and a large entry would be sent ten times a second only to be rejected.
 fn peer_has_space_for(peer: &Progress, entry: &Entry) -> bool {
     match peer.space {
         DiskSpaceLevel::Ample => true,
@@ -231,7 +232,7 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
 
 /// Sends entries from `next` on to a peer in replicate mode.
 fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
-    let last = entries.last().map(Entry::index).expect("a batch has an entry");
+    let last = entries.last().map(Entry::index).expect("an append batch must not be empty");
     let bytes = entries.iter().map(Entry::size_bytes).sum();
     send_append(core, id, peer, entries, round);
     peer.next = last.next();
@@ -240,7 +241,7 @@ fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entr
 
 fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
     let index = peer.next.prev();
-    let term = core.log.term(index).expect("the entry before an append is known");
+    let term = core.log.term(index).expect("the term of the entry before an append must be known");
     let commit = core.committed;
     peer.commit_told = commit;
     peer.sent_round = round;

@@ -25,7 +25,7 @@ pub(crate) struct OutgoingSnapshot {
     acked: u64,
     /// Everything before this offset was sent. acked <= sent.
     sent: u64,
-    /// Whether the peer's progress was queried since it became uncertain.
+    /// Whether a progress query was sent since the transfer started or a message may have been lost.
     is_asked: bool,
     /// Whether the peer has replied at least once.
     is_known: bool,
@@ -40,7 +40,8 @@ pub(crate) struct OutgoingSnapshot {
     unanswered: VecDeque<u64>,
 }
 
-/// Maximum number of remembered offsets. Only queries can become so numerous, and these are all equivalent.
+/// Maximum number of tracked in-flight offsets. Only repeated progress queries can exceed it, and they are
+/// interchangeable.
 const INFLIGHT_OFFSETS_MAX: usize = 64;
 
 impl OutgoingSnapshot {
@@ -142,7 +143,7 @@ impl Core {
             );
             assert!(
                 *configuration == meta.configuration,
-                "the snapshot has a different membership"
+                "the snapshot's membership differs from the membership in the log"
             );
         }
         if self
@@ -211,7 +212,7 @@ impl Leader {
         peer.load = Some(core.request_disk_read(LoadPurpose::Chunk(id), what));
     }
 
-    /// Handles a chunk that was read for a peer.
+    /// Handles a snapshot chunk that was loaded from disk to be sent to a peer.
     pub(crate) fn on_chunk_loaded(&mut self, core: &mut Core, id: NodeId, load: LoadId, loaded: LoadResult) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -242,7 +243,7 @@ impl Leader {
                 );
             }
             _ => {
-                // The file was replaced. Use the newer snapshot, or request one.
+                // The snapshot file was replaced. Use the newer snapshot, or request one.
                 if core.snapshot.as_ref() == Some(&meta) {
                     core.snapshot = None;
                 }
@@ -309,10 +310,11 @@ impl Leader {
         }
     }
 
-    /// Limits a compaction to entries that no member still needs. These are needed by a member that is receiving a
-    /// snapshot, waits for one, or is catching up after one. Otherwise, under continuous writes, the entries after each
-    /// snapshot would be gone when it is installed, and the member would need one snapshot after another. The disk
-    /// space of this node limits how much is kept; beyond that, the member starts again with a newer snapshot.
+    /// Limits a compaction to entries that no member still needs. Entries are retained for a member that is
+    /// receiving a snapshot, waits for one, or is catching up after one. Otherwise, under continuous writes,
+    /// the entries after each snapshot would be gone when it is installed, and the member would need one
+    /// snapshot after another. The disk space of this node limits how much is kept; beyond that, the member
+    /// starts again with a newer snapshot.
     pub(crate) fn compaction_limit(&mut self, core: &Core, wanted: Index) -> Index {
         let mut limit = wanted;
         if core.space == DiskSpaceLevel::Ample {

@@ -5,7 +5,7 @@ use crate::effects::RoleKind;
 use crate::membership::Configuration;
 use crate::types::{Boot, DiskSpaceLevel, Index, NodeId, Term};
 
-/// State of the core.
+/// Current status of a Raft node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// Current term.
@@ -14,7 +14,7 @@ pub struct Status {
     pub role: RoleKind,
     /// Leader of the term, if it is known.
     pub leader: Option<NodeId>,
-    /// Index of the last entry before the log.
+    /// Index of the last compacted entry.
     pub base: Index,
     /// Last index of the log.
     pub last: Index,
@@ -40,7 +40,7 @@ pub struct Status {
 /// A leader's view of a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// The peer.
+    /// Node ID of the peer.
     pub id: NodeId,
     /// Last index known to be durable on the peer.
     pub matched: Index,

@@ -10,7 +10,7 @@ use crate::message::Body;
 use crate::progress::ReplicationMode;
 use crate::types::{DiskSpaceLevel, NodeId, ProposalId};
 
-/// A transfer in progress.
+/// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transfer {
     /// The next leader.
@@ -22,7 +22,7 @@ pub(crate) struct Transfer {
 }
 
 impl Leader {
-    /// Starts a requested transfer.
+    /// Starts a requested leadership transfer.
     pub(crate) fn start_transfer(&mut self, core: &mut Core, id: ProposalId, to: Option<NodeId>) {
         if let Err(refusal) = self.try_transfer(core, to) {
             core.emit_proposal_outcome(id, Err(refusal));

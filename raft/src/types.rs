@@ -21,11 +21,11 @@ id! {
     NodeId
 }
 id! {
-    /// A term (paper §5.1). 0 stands for the time before the first election.
+    /// A Raft term (paper §5.1). It is 0 before the first election.
     Term
 }
 id! {
-    /// Position of an entry in the log. The first entry has 1; 0 is the position before it.
+    /// Position of an entry in the log. The first entry has index 1; 0 is the position before it.
     Index
 }
 id! {
@@ -102,12 +102,13 @@ pub struct HardState {
     pub commit: Index,
 }
 
-/// The last entry before the log. It and all earlier entries are included in the state machine or a snapshot.
+/// The compaction point: the last entry removed from the start of the log. It and all earlier entries are
+/// included in the state machine or a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogBase {
-    /// Term and index of this entry; (0, 0) if the log is complete.
+    /// Term and index of this entry; (0, 0) if the log was never compacted.
     pub id: EntryId,
-    /// Checksum of this entry, which the next entry includes; 0 if the log is complete.
+    /// Checksum of this entry, which the next entry includes; 0 if the log was never compacted.
     pub checksum: Checksum,
 }
 
@@ -118,11 +119,12 @@ pub struct Checksum(pub u32);
 /// Free space on the disk with the log, as measured by the node itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DiskSpaceLevel {
-    /// More than the reserve is free.
+    /// Free space is above the reserved minimum. All entries are accepted.
     #[default]
     Ample,
-    /// Less than the reserve is free. Only essential proposals are accepted, and followers only append small entries.
+    /// Free space is below the reserved minimum. Only essential proposals are accepted, and followers only
+    /// append small entries.
     Low,
-    /// Less than a quarter of the reserve is free. No entries are accepted.
+    /// Free space is below a quarter of the reserved minimum. No entries are accepted.
     Critical,
 }

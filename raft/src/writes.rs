@@ -4,30 +4,31 @@ use std::collections::VecDeque;
 
 use crate::types::{HardState, Index, NodeId, Term, Token};
 
-/// A pending write with the part of the log that its completion confirms.
+/// A pending disk write, and the log index that is durable once the write completes.
 #[derive(Clone, Copy, Debug)]
 struct PendingWrite {
     token: Token,
     /// The log is durable up to this index when the token is confirmed.
     ///
-    /// A completion confirms the entries that were written, not those at the same indices now. So this index must be
-    /// lowered when the log is truncated. Otherwise the following could happen (R13): entries 5 and 6 of term 1 are
-    /// written (token 1). A leader of term 2 replaces entry 5 (token 2). A leader of term 3, which has never seen that
-    /// entry, appends 5 and 6 of term 1 again (token 3). Now token 1 is confirmed. The entry at index 6 has the right
-    /// term, but the disk is about to execute token 2, and after a crash at that point neither 5 nor 6 would exist.
+    /// A completion confirms the entries that were written, not those at the same indices now. So this index
+    /// must be lowered when the log is truncated. Otherwise the following could happen (see `Bug::R13`):
+    /// entries 5 and 6 of term 1 are written (token 1). A leader of term 2 replaces entry 5 (token 2). A
+    /// leader of term 3, which has never seen that entry, appends 5 and 6 of term 1 again (token 3). Now
+    /// token 1 is confirmed. The entry at index 6 has the right term, but the disk is about to execute token
+    /// 2, and after a crash at that point neither 5 nor 6 would exist.
     last: Index,
 }
 
-/// All pending writes.
+/// Tracks the disk writes that were submitted but are not durable yet.
 #[derive(Debug)]
 pub(crate) struct Writes {
-    /// Token of the write being assembled.
+    /// Token of the next disk write, which has not been submitted yet.
     next: Token,
     /// Newest confirmed token; 0 before the first one.
     confirmed: Token,
     /// Pending writes, oldest first.
     claims: VecDeque<PendingWrite>,
-    /// Term and vote in the last write that contains them, with its token.
+    /// The term and vote most recently submitted to the disk.
     promise: (Term, Option<NodeId>),
     promise_token: Token,
     /// End of the log after the last submitted write. Later entries are part of the write being assembled.
@@ -46,7 +47,7 @@ impl Writes {
         }
     }
 
-    /// Token of the write being assembled.
+    /// Returns the token of the next disk write, which has not been submitted yet.
     pub(crate) fn next_token(&self) -> Token {
         self.next
     }

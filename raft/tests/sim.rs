@@ -39,7 +39,7 @@ use sim::world::SimOptions;
 /// Number of steps per seed before the healing phase.
 const STEPS_PER_SEED: u64 = 5_000;
 
-/// Number of seeds that are the same in every CI run, and (below) of seeds that differ in each run.
+/// Number of seeds that are the same in every CI run.
 const FIXED_SEEDS: u64 = 2_000;
 const RANDOM_SEED_COUNT: u64 = 600;
 

@@ -8,7 +8,7 @@
 //! The RSS is that of the entire process after the round. To measure the memory of one mode, pass one batch size and
 //! read the first line.
 
-#![expect(clippy::print_stdout, reason = "a command line tool")]
+#![expect(clippy::print_stdout, reason = "this benchmark is a command-line tool")]
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;

@@ -74,7 +74,7 @@ pub struct BackupFile {
     path: PathBuf,
     manifest: Vec<u8>,
     size_bytes: u64,
-    /// Number of bytes read from the file in the current pass, for progress bars.
+    /// Number of bytes read from the file by the current row iterator, for progress bars.
     read_bytes: Arc<AtomicU64>,
 }
 
@@ -129,7 +129,7 @@ impl BackupFile {
         }
         let length = fields.u32() as usize;
         if length > MANIFEST_BYTES_MAX {
-            return Err(wrong("the manifest is too long"));
+            return Err(wrong("the backup manifest exceeds the size limit"));
         }
         let mut rest = vec![0; length + 4];
         file.read_exact(&mut rest).map_err(error)?;
@@ -151,7 +151,7 @@ impl BackupFile {
         Arc::clone(&self.read_bytes)
     }
 
-    /// The manifest as its writer provided it.
+    /// Returns the raw JSON manifest.
     pub fn manifest(&self) -> &[u8] {
         &self.manifest
     }
@@ -170,13 +170,13 @@ impl BackupFile {
         let (stream, _) = self.stream()?;
         Ok(stream.map(|row| {
             let (key, value) = row.map_err(|error| self.to_open_error(error))?;
-            // The stream only returns keys that begin with the table's byte.
+            // The stream only returns keys that begin with the one-byte table prefix.
             let table = Table(key.first().copied().unwrap_or_default());
             Ok((table, key.slice(1.min(key.len())..), value))
         }))
     }
 
-    /// The rows, and the log position they represent.
+    /// Opens the stream of rows, and returns it with the log position of the backup.
     fn stream(&self) -> Result<(SnapshotStream<impl Read + use<>>, raft::LogBase), OpenError> {
         let error = |source| StorageError::file("cannot read", &self.path, source);
         let mut file = File::open(&self.path).map_err(error)?;

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 use crate::platform;
 
-/// Size of the file on a volume with enough space.
+/// Full size of the ballast file.
 const BALLAST_BYTES: u64 = 4 << 20;
 
 /// Space that is released in addition to the size of a write, for file system metadata.
@@ -26,7 +26,7 @@ pub(crate) struct Ballast {
 }
 
 impl Ballast {
-    /// Opens the file of an earlier run, if there is one.
+    /// Opens the ballast file of an earlier run, if it exists.
     pub(crate) fn open(path: PathBuf) -> Ballast {
         Ballast {
             bytes: fs::metadata(&path).map_or(0, |metadata| metadata.len()),
@@ -35,7 +35,7 @@ impl Ballast {
         }
     }
 
-    /// Grows the file to its full size. Call this while the volume has enough space.
+    /// Grows the ballast file to its full size. Call this while the volume has enough space.
     pub(crate) fn fill(&mut self) {
         if self.bytes >= BALLAST_BYTES || self.is_impossible {
             return;
@@ -50,8 +50,8 @@ impl Ballast {
         }
     }
 
-    /// Releases space for a write of this size, if the volume has too little and the file has enough. Returns whether
-    /// there is enough free space.
+    /// Shrinks the ballast file to free space for a write of this size, if necessary and possible. Returns
+    /// whether there is enough free space.
     pub(crate) fn release_for_write(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
         if free_bytes >= write_bytes + RELEASE_MARGIN_BYTES / 2 {
             return true;

@@ -37,7 +37,7 @@ impl DatabaseError {
     }
 
     /// After a failure in a background thread, fjall does not report the cause. If the process is out of file
-    /// descriptors, that is taken as the cause.
+    /// descriptors, that is assumed to be the cause.
     fn is_out_of_file_descriptors(&self) -> bool {
         self.is_poisoned() && platform::is_open_file_limit_reached()
     }
@@ -56,11 +56,11 @@ impl fmt::Display for DatabaseError {
             (None, fjall::Error::Poisoned) if self.is_out_of_file_descriptors() => {
                 f.write_str("too many open files")
             }
-            (None, fjall::Error::Poisoned) => f.write_str("an earlier write failed"),
+            (None, fjall::Error::Poisoned) => f.write_str("an earlier database write failed"),
             (None, fjall::Error::Storage(lsm_tree::Error::ChecksumMismatch { .. })) => {
                 f.write_str("checksum mismatch in a table block")
             }
-            (None, error) => write!(f, "failed to decode a file ({error:?})"),
+            (None, error) => write!(f, "failed to decode a database file ({error:?})"),
         }
     }
 }

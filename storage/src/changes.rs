@@ -13,7 +13,7 @@ pub(crate) struct Changes {
 /// Location of a row in the buffers.
 #[derive(Clone, Debug)]
 pub(crate) struct RowRanges {
-    /// The complete key, including the table's byte.
+    /// The complete key, including the one-byte table prefix.
     pub(crate) key: Range<usize>,
     /// `None` for a removed row.
     pub(crate) value: Option<Range<usize>>,

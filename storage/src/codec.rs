@@ -18,7 +18,7 @@
 use bytes::{BufMut, Bytes};
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, Term};
 
-/// The only version of a record.
+/// Format version of a log record.
 pub const VERSION: u8 = 1;
 
 /// Size of a record without its payload.
@@ -32,7 +32,7 @@ pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The record is longer than the available bytes.
-    #[error("the record is truncated: {have} of {need} bytes")]
+    #[error("the log record is truncated: {have} of {need} bytes")]
     Short {
         /// Available bytes.
         have: usize,
@@ -129,7 +129,7 @@ pub fn decode_slice(bytes: &[u8]) -> Result<(Entry, usize), CodecError> {
     Ok((entry, end))
 }
 
-/// The fields before the payload.
+/// The header of a log record.
 struct RecordHeader {
     kind: EntryKind,
     length: usize,

@@ -29,7 +29,7 @@ use crate::{ClusterId, OpenedStorage, Options, codec, membership};
 pub(crate) struct InitialContents {
     /// First entry of a new cluster.
     pub(crate) first: Option<Entry>,
-    /// The entry before the beginning of the log.
+    /// The initial compaction point of the log.
     pub(crate) base: CompactionRecord,
 }
 
@@ -117,7 +117,7 @@ impl DataDir {
         DataDir::read(paths, lock, faults)
     }
 
-    /// Determines the owner of the directory from its files.
+    /// Reads the identity of the node that owns the directory.
     pub(crate) fn read(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
         let slots = Slots::read(&paths.mark_file())?;
         let has_started = matches!(slots, Slots::Read { mark, .. } if mark.boot.0 > 0);

@@ -26,8 +26,8 @@ pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
 /// Content of the file `version`.
 const VERSION_FILE_CONTENT: &[u8] = b"FJL\x03";
 
-/// Total size of completed journals at which fjall flushes all memtables that prevent the oldest one from being deleted. A
-/// journal is completed at about 64 MiB.
+/// Total size of sealed journals at which fjall flushes all memtables that prevent the oldest one from being
+/// deleted. A journal is sealed at about 64 MiB.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
 
 /// Name prefix of orphaned files that are moved to the data directory during startup.
@@ -47,7 +47,7 @@ pub(crate) struct DatabaseScan {
     /// Orphaned files: tables and newer manifests that `current` does not reference. A crash during a merge leaves them
     /// behind.
     leftovers: Vec<PathBuf>,
-    /// Missing or invalid files whose content is constant.
+    /// Missing or invalid files that have fixed content and can be recreated.
     constants: Vec<(PathBuf, &'static [u8])>,
     /// Directories and files that fjall writes to.
     written: Vec<PathBuf>,
@@ -108,7 +108,8 @@ impl DatabaseScan {
                 self.strays.push(path);
             }
         }
-        // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether they are needed.
+        // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether any rows
+        // are missing.
         if !has_journal && database == Database::State {
             self.constants.push((dir.join("0.jnl"), b""));
         }
@@ -155,8 +156,8 @@ impl DatabaseScan {
         self.written.iter().try_for_each(|path| check_writable(path))
     }
 
-    /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
-    /// internal tables.
+    /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the trailer of each
+    /// table, and all of fjall's small internal tables.
     pub(crate) fn with_quick_checks(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::scan_directory(dir, database)?;
         for table in &survey.tables {
@@ -174,7 +175,7 @@ impl DatabaseScan {
         Ok(survey)
     }
 
-    /// Returns all corruption, including within the tables. Reads every table completely.
+    /// Verifies every table in full, and returns all corruption found.
     pub(crate) fn verify(&self) -> Result<Vec<CorruptionMessage>, StorageError> {
         let mut damage = self.damage.clone();
         let in_tables = verify_tables(&self.tables)?;
@@ -269,7 +270,8 @@ pub(crate) fn remove_unfinished_tables(tree: &Tree, first: u64) -> Result<(), St
     Ok(())
 }
 
-/// The manifest on the disk, if it is the one that this process uses. See [`remove_unfinished_tables`].
+/// Reads the manifest from disk, and fails if it differs from the one that this process uses. See
+/// [`remove_unfinished_tables`].
 pub(crate) fn manifest_in_use(tree: &Tree) -> Result<Manifest, StorageError> {
     let manifest = Manifest::read(tree.keyspace.path())?.ok();
     let in_use = manifest.filter(|manifest| manifest.number == tree.manifest_number());

@@ -50,17 +50,17 @@ impl Paths {
         self.root.join("ballast")
     }
 
-    /// The log, a separate fjall database.
+    /// Directory of the write-ahead log, a fjall database.
     pub fn wal(&self) -> PathBuf {
         self.root.join("wal")
     }
 
-    /// The state tables: another fjall database.
+    /// Directory of the state tables, a fjall database.
     pub fn state(&self) -> PathBuf {
         self.root.join("state")
     }
 
-    /// Snapshot files.
+    /// Directory of the snapshot files.
     pub fn snapshots(&self) -> PathBuf {
         self.root.join("snapshots")
     }
@@ -70,7 +70,7 @@ impl Paths {
         self.root.join("restoring")
     }
 
-    /// The file `mark_file`, which records the node's identity, vote and last fsynced log position.
+    /// The file `mark`, which records the node's identity, vote and last fsynced log position.
     pub fn mark_file(&self) -> PathBuf {
         self.root.join("mark")
     }
@@ -136,7 +136,8 @@ impl DataDirLock {
             }
             Err(fs::TryLockError::Error(source)) => return Err(error(source)),
         }
-        // The process ID is only used for the message above, and a full disk must not prevent startup.
+        // The process ID is only used for the "directory in use" error, and a full disk must not prevent
+        // startup.
         if let Err(source) = write_pid(&mut file)
             && !is_disk_full_error(&source)
         {
@@ -252,8 +253,8 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
     })
 }
 
-/// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
-/// primary record, the file `mark_file`, is unreadable.
+/// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known
+/// even if the primary record, the file `mark`, is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Format {
     /// Format version of the data directory.
@@ -287,7 +288,7 @@ impl Format {
         let mut lines = text.lines();
         let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix(' ');
         let version = field("rnacos-format").and_then(|value| value.parse::<u32>().ok());
-        let version = version.ok_or_else(|| damaged("the version line is missing"))?;
+        let version = version.ok_or_else(|| damaged("the format version line is missing"))?;
         // If the checksum matches with the known version, the version digit was corrupted on disk.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
@@ -302,7 +303,7 @@ impl Format {
         let node_id = field("node").and_then(|value| value.parse().ok());
         let incarnation = field("incarnation").and_then(|value| value.parse().ok());
         let (Some(cluster_id), Some(node_id), Some(incarnation)) = (cluster_id, node_id, incarnation) else {
-            return Err(damaged("a line is missing"));
+            return Err(damaged("the cluster, node or incarnation line is missing or invalid"));
         };
         let format = Format {
             version,
@@ -316,7 +317,7 @@ impl Format {
         Ok(format)
     }
 
-    /// Reads the file; `None` if it does not exist.
+    /// Reads the FORMAT file; `None` if it does not exist.
     pub(crate) fn load(paths: &Paths) -> Result<Option<Format>, OpenError> {
         let path = paths.format();
         match fs::read(&path) {

@@ -22,7 +22,7 @@ pub enum StorageError {
     Wal {
         /// Path of the log directory, `wal/`.
         folder: PathBuf,
-        /// Cause.
+        /// The underlying database error.
         #[source]
         source: DatabaseError,
     },
@@ -34,7 +34,7 @@ pub enum StorageError {
     State {
         /// Path of the state directory, `state/`.
         folder: PathBuf,
-        /// Cause.
+        /// The underlying database error.
         #[source]
         source: DatabaseError,
     },
@@ -43,16 +43,16 @@ pub enum StorageError {
     File {
         /// The operation that failed.
         what: &'static str,
-        /// The file.
+        /// Path of the file.
         path: PathBuf,
-        /// Cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
     /// A snapshot file does not match its name or checksums.
     #[error("snapshot {path} is corrupt ({reason}) and will not be used")]
     SnapshotDamaged {
-        /// The file.
+        /// Path of the snapshot file.
         path: PathBuf,
         /// Description of the corruption.
         reason: &'static str,
@@ -106,9 +106,9 @@ pub enum OpenError {
     Io {
         /// The operation that failed.
         what: &'static str,
-        /// The file or directory.
+        /// Path of the file or directory.
         path: PathBuf,
-        /// Cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
@@ -151,7 +151,7 @@ pub enum OpenError {
     /// The FORMAT file cannot be read.
     #[error("{path} is corrupt ({reason}); nothing was changed; run `rnacos recover inspect`")]
     FormatDamaged {
-        /// The file.
+        /// Path of the FORMAT file.
         path: PathBuf,
         /// Description of the corruption.
         reason: &'static str,
@@ -190,13 +190,13 @@ pub enum OpenError {
     /// The backup file does not exist.
     #[error("the backup file {path} does not exist; check the path")]
     NoBackup {
-        /// The path.
+        /// Path of the missing backup file.
         path: PathBuf,
     },
     /// The directory contains no node data.
     #[error("the data directory {folder} is empty; check RNACOS_DATA_DIR, and that its volume is mounted")]
     Empty {
-        /// The directory.
+        /// The data directory.
         folder: PathBuf,
     },
     /// No file contains the cluster membership.
@@ -204,21 +204,21 @@ pub enum OpenError {
         "no cluster member was found in the log, the file `members` or the state in {folder}; restore a backup"
     )]
     NoMembership {
-        /// The directory.
+        /// The data directory.
         folder: PathBuf,
     },
-    /// The log of another member cannot be appended to that of this node.
+    /// The log of another member cannot be appended to this node's log.
     #[error("the log {path} is unusable: {reason}; nothing was changed")]
     UnusableLog {
-        /// The other log.
+        /// Path of the other member's log.
         path: PathBuf,
-        /// The reason.
+        /// Why the log cannot be appended.
         reason: String,
     },
     /// A backup file cannot be read.
     #[error("{path} is not a valid backup: {reason}")]
     Backup {
-        /// The file.
+        /// Path of the backup file.
         path: PathBuf,
         /// Why the file cannot be read.
         reason: String,
@@ -230,7 +230,7 @@ pub enum OpenError {
         folder: PathBuf,
         /// The current initialization stage of the data directory.
         found: &'static str,
-        /// The required stage.
+        /// The initialization stage that the operation requires.
         needed: &'static str,
     },
     /// The directory contains data, but neither of the files that identify the node (`FORMAT` and `mark`).
@@ -265,7 +265,7 @@ pub enum OpenError {
     TwoVotes {
         /// The data directory.
         folder: PathBuf,
-        /// The term.
+        /// The term with the conflicting votes.
         term: Term,
         /// The vote in the log.
         log: NodeId,

@@ -12,7 +12,7 @@ use std::io;
 pub enum FailPoint {
     /// The log writer is about to write and sync a batch.
     WalCommit,
-    /// The batch is synced, but not reported yet.
+    /// The log batch is synced, but its completion is not reported yet.
     WalCommitted,
     /// The file `mark` (vote and fsync position) is about to be written.
     MarkWrite,
@@ -46,9 +46,9 @@ pub enum FailPoint {
     InstallDone,
     /// A small file (FORMAT, memberships) is about to be renamed to its final name.
     FileRename,
-    /// The small file has its final name, but the directory is not synced yet.
+    /// A small file (FORMAT, memberships) has its final name, but the directory is not synced yet.
     FileRenamed,
-    /// A journal is about to be truncated by the scanner.
+    /// A fjall journal is about to be truncated during crash recovery.
     JournalCut,
     /// The newest journal is about to be rewritten during startup.
     JournalWrittenAgain,
@@ -71,7 +71,7 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Calls `hook` at every point. If it returns an error, the I/O at this point fails with it.
+    /// Calls `hook` at every failpoint. If it returns an error, the I/O at this point fails with it.
     #[cfg(any(debug_assertions, feature = "fault"))]
     pub fn new(hook: impl Fn(FailPoint) -> io::Result<()> + Send + Sync + 'static) -> Faults {
         Faults {
@@ -97,7 +97,7 @@ impl Faults {
         self.hook.as_ref().map_or(Ok(()), |hook| hook(point))
     }
 
-    /// Never fails.
+    /// Always succeeds, because fault injection is disabled in this build.
     #[cfg(not(any(debug_assertions, feature = "fault")))]
     #[inline]
     pub(crate) fn check_failpoint(&self, _point: FailPoint) -> io::Result<()> {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use raft::{Boot, Index};
 
-/// A problem that was found and handled as its message describes.
+/// A problem that was found while opening a data directory. Its message says how it was handled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Finding {
     /// A torn write at the end of a journal, the usual result of a crash.
@@ -13,7 +13,7 @@ pub enum Finding {
          {offset} and saved a copy in {copy}"
     )]
     TornTail {
-        /// The journal.
+        /// Path of the journal file.
         journal: PathBuf,
         /// Why the batch is invalid.
         reason: &'static str,
@@ -25,7 +25,7 @@ pub enum Finding {
     /// Synced data was lost.
     #[error("{journal} is corrupt ({reason}); truncated it at byte {offset} and saved a full copy in {copy}")]
     Damage {
-        /// The journal.
+        /// Path of the journal file.
         journal: PathBuf,
         /// Description of the corruption.
         reason: &'static str,
@@ -36,7 +36,7 @@ pub enum Finding {
     },
     /// This node may have lost entries that it had acknowledged.
     #[error(
-        "this node is suspect (it may have lost data) since start number {since}: {reason}; it does not count toward \
+        "this node is suspect (it may have lost data) since start count {since}: {reason}; it does not count toward \
          a quorum until it has caught up with a leader"
     )]
     Suspect {
@@ -53,15 +53,15 @@ pub enum Finding {
     /// The FORMAT file was missing or corrupt, and was rewritten.
     #[error("the FORMAT file was missing or corrupt; recreating it from the log checkpoint file (`mark`)")]
     FormatRestored,
-    /// A file that contains no unique data was missing or corrupt, and was rewritten.
+    /// A file that can be regenerated was missing or corrupt, and was rewritten.
     #[error("{0} was missing or corrupt; recreating it")]
     Rewritten(PathBuf),
     /// A file of another program was found in a database directory, and was moved.
     #[error("{path} does not belong to rnacos; moved it to {moved}")]
     Stray {
-        /// The previous path.
+        /// Original path of the file.
         path: PathBuf,
-        /// The new path.
+        /// Path to which the file was moved.
         moved: PathBuf,
     },
     /// A snapshot file cannot be used.

@@ -17,7 +17,7 @@ const FRAME_HEADER_BYTES: u64 = 8;
 /// Maximum size of a frame in bytes. A larger length field is treated as corruption.
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
-/// A file open for appending.
+/// A file of checksummed frames, open for appending.
 #[derive(Debug)]
 pub struct FrameFile {
     path: PathBuf,
@@ -119,7 +119,7 @@ impl FrameFile {
     }
 }
 
-/// The next complete frame among the remaining `left` bytes.
+/// Reads the next frame, if it is intact and fits in the `left` remaining bytes.
 fn next_frame(reader: &mut impl Read, left: u64) -> io::Result<Option<Bytes>> {
     if left < FRAME_HEADER_BYTES {
         return Ok(None);

@@ -55,7 +55,7 @@ impl HardStateRecord {
     }
 }
 
-/// The last entry before the log, and the membership in effect at that entry.
+/// The last compacted entry, and the membership in effect at that entry.
 ///
 /// | offset | bytes | field |
 /// |---|---|---|

@@ -112,7 +112,7 @@ impl GrowingTables {
             }
         }
         let newest = self.files.len();
-        // Older tables are complete: a merge writes one table at a time, and the state writer another.
+        // Older tables are complete: a merge writes one table at a time, and so does the flush thread.
         self.files.drain(..newest.saturating_sub(2));
         for (file, synced) in &mut self.files {
             let written = file.metadata().map_or(0, |metadata| metadata.len());

@@ -70,7 +70,7 @@ impl Tables {
 struct SnapshotDiff<'a, T> {
     store: &'a Store,
     here: Rows,
-    /// A current row (from `here`) that was read but not compared yet; `next_there` is the same for the snapshot.
+    /// The next row of the current state, read but not yet compared with the snapshot.
     next_here: Option<(Bytes, Bytes)>,
     there: T,
     next_there: Option<(Bytes, Bytes)>,

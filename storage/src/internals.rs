@@ -1,4 +1,4 @@
-//! Every use of an item that fjall or lsm-tree hides from its documentation.
+//! Wrappers for all uses of `#[doc(hidden)]` APIs of fjall and lsm-tree.
 //!
 //! These items and their behaviour have no stability guarantee, so both crates are pinned to exact versions. Each
 //! assumption below has a test in `internals/tests.rs`, which fails if another version behaves differently. For fjall's
@@ -29,7 +29,8 @@ use std::time::{Duration, SystemTime};
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, DatabaseBuilder, Keyspace, Snapshot};
 
-/// Maximum number of runs. A manifest stores the count in one byte, and becomes unreadable if there are more.
+/// Maximum number of sorted runs. A manifest stores the count in one byte, and becomes unreadable if there
+/// are more.
 pub(crate) const RUNS_LISTED_MAX: usize = 255;
 
 /// Maximum size of a merged table.
@@ -45,20 +46,20 @@ pub(crate) fn memtables_bytes(db: &Database) -> u64 {
     db.write_buffer_size()
 }
 
-/// The tables of a keyspace at one moment.
+/// Statistics of the LSM tree levels of a keyspace.
 #[derive(Debug, Default)]
 pub(crate) struct Levels {
-    /// Number of runs that are not merged yet.
+    /// Number of sorted runs in level 0, which are not merged yet.
     pub(crate) runs: usize,
-    /// Size of these runs.
+    /// Total size of the sorted runs in level 0.
     pub(crate) run_bytes: u64,
-    /// Sizes of the levels below the runs. The last one has the oldest rows.
+    /// Sizes of the levels below level 0. The last level has the oldest rows.
     pub(crate) level_bytes: Vec<u64>,
     /// When the oldest table above the last level was written.
     pub(crate) unmerged_since: Option<SystemTime>,
 }
 
-/// A keyspace with the operations that fjall's workers would otherwise do.
+/// A fjall keyspace with manual control over flushes and compactions.
 pub(crate) struct Tree {
     pub(crate) db: Database,
     pub(crate) keyspace: Keyspace,
@@ -75,7 +76,7 @@ impl Tree {
         }
     }
 
-    /// A consistent view. Replaced tables stay on disk until it is dropped.
+    /// Opens a consistent read snapshot. Replaced tables stay on disk until it is dropped.
     pub(crate) fn snapshot(&self) -> Snapshot {
         let _opening = self.lock_snapshot_creation();
         self.db.snapshot()
@@ -155,8 +156,8 @@ impl Tree {
     }
 
     fn replace_tables(&self, replace: impl FnOnce(u64) -> lsm_tree::Result<()>) -> fjall::Result<()> {
-        // A table's file is deleted when its last reference is dropped. Hold one, so that this happens outside the
-        // keyspace's lock.
+        // A table's file is deleted when its last reference is dropped. Hold a reference, so that the
+        // deletion happens outside the keyspace's lock.
         let _before = self.keyspace.tree.current_version();
         replace(self.watermark())?;
         self.delete_replaced_tables()

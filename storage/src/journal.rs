@@ -1,4 +1,4 @@
-//! The scanner, which checks the journals of fjall 3.1 before fjall reads them.
+//! The journal scanner: validates the journals of fjall 3.1 before fjall reads them.
 //!
 //! fjall's own recovery truncates journals in place, often without an error. After a zeroed sector in the middle, it
 //! silently drops all later batches. It does not detect a flipped bit in a sequence number. And it rejects a torn last
@@ -41,7 +41,7 @@ const TAG_END: u8 = 3;
 const TAG_CLEAR: u8 = 4;
 const TRAILER: &[u8; 4] = b"FJL\x03";
 
-/// Size of a start marker.
+/// Size of the marker that starts a journal batch.
 const START_MARKER_BYTES: usize = 13;
 
 /// Upper limit for sequence numbers. fjall reserves the highest bit, and with a million batches per second this lasts
@@ -83,7 +83,7 @@ pub struct InvalidBatch {
     /// Whether the batch is intact but out of order: its sequence number, or that of an earlier batch, is corrupt. A
     /// torn write cannot cause this, because the end of the start marker is adjacent to the items.
     pub is_out_of_order: bool,
-    /// End of the non-zero bytes.
+    /// Offset after the last non-zero byte of the journal.
     pub ends_at: u64,
 }
 
@@ -92,7 +92,7 @@ pub struct InvalidBatch {
 pub struct Item<'a> {
     /// fjall's number for the keyspace.
     pub keyspace: u64,
-    /// The key.
+    /// Key that the operation writes or removes.
     pub key: &'a [u8],
     /// The value; empty if the key is removed.
     pub value: &'a [u8],
@@ -387,12 +387,13 @@ fn for_each_file_chunk(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Res
     Ok(())
 }
 
-/// The database to which a journal belongs. The same contents have different meanings in each.
+/// The database to which a journal belongs. It determines whether an invalid batch is a torn write or
+/// corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Database {
-    /// Every batch was synced before the next one was written.
+    /// The Raft log: every batch is synced before the next one is written.
     Wal,
-    /// Only journals that were completed are synced.
+    /// The state tables: a journal is only synced when it is sealed.
     State,
 }
 
@@ -424,11 +425,11 @@ pub struct JournalRepairs {
 /// A journal that must be truncated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JournalTruncation {
-    /// The journal.
+    /// Path of the journal file.
     pub path: PathBuf,
-    /// End of its intact batches.
+    /// Offset after the last intact batch.
     pub offset: u64,
-    /// End of the non-zero bytes.
+    /// Offset after the last non-zero byte of the journal.
     pub ends_at: u64,
     /// Why the batch at the offset is invalid.
     pub reason: &'static str,
@@ -531,7 +532,7 @@ pub(crate) fn journal_number(path: &Path) -> Option<u64> {
     dir::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
 }
 
-/// The journals by number, ascending.
+/// Lists the journal files in ascending order of their numbers.
 pub(crate) fn list_journals(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
     let numbered = |path: PathBuf| Some((journal_number(&path)?, path));
     let mut journals: Vec<_> = dir::list(dir)?.into_iter().filter_map(numbered).collect();

@@ -21,7 +21,7 @@
 //! All functions block; this crate uses no async runtime. States of a data directory:
 //!
 //! ```text
-//! Folder::open ── stage ──► Empty ── begin ──► Begun ── finish ──► Formed ── start ──► Opened
+//! DataDir::open ── stage ──► Empty ── begin_init ──► Begun ── finish_init ──► Formed ── start ──► Opened
 //! ```
 //!
 //! [`OpenedStorage`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
@@ -136,14 +136,14 @@ pub struct Options {
     /// Whether to verify all state tables, and replace them if one is corrupt. Otherwise, tables that can be opened are
     /// only replaced if they can be rebuilt from the log.
     pub repairs_state: bool,
-    /// Description of the state tables for repairs.
+    /// Describes the state tables, so that they can be repaired.
     pub layout: StateLayout,
 }
 
 /// Reads the membership from the state tables.
 pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>, StorageError>;
 
-/// Description of the content of the state tables for repairs.
+/// Information about the contents of the state tables that a repair needs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StateLayout {
     /// The tables whose corrupt rows may be discarded if an operator accepts the loss, with names for the report.
@@ -152,7 +152,8 @@ pub struct StateLayout {
     pub membership: Option<ReadMembership>,
 }
 
-/// An open data directory, split into one part for each owner. The directory stays locked until all parts are dropped.
+/// An open data directory, split into components for different threads. The directory stays locked until all
+/// components are dropped.
 pub struct OpenedStorage {
     /// ID, incarnation and boot number (restart counter) of this node. The boot number is new and already durable.
     pub identity: raft::Identity,

@@ -165,7 +165,7 @@ impl Wal {
     pub(crate) fn flush_when_idle(&self) -> Result<(), StorageError> {
         self.with_keyspaces(|open| {
             let has_journals = open.db.journal_count() > 1;
-            // The order matters: a journal can be deleted after both are flushed.
+            // The order matters: a journal can be deleted only after both keyspaces are flushed.
             for tree in [&open.hard, &open.log] {
                 let bytes = tree.memtable_bytes();
                 if open.has_worker && (bytes >= IDLE_FLUSH_BYTES_MIN || (bytes > 0 && has_journals)) {
@@ -216,7 +216,7 @@ impl Wal {
         })
     }
 
-    /// Reads the chain of entries that follows `base`.
+    /// Reads the entries after `base`, and verifies their checksum chain.
     pub(crate) fn read_chain(&self, base: LogBase, keep_above: Index) -> Chain {
         let mut chain = Chain::new(base);
         let walked = self.with_keyspaces(|open| {
@@ -253,8 +253,8 @@ impl Wal {
 impl Keyspaces {
     fn open(dir: &Path, has_worker: bool) -> fjall::Result<Keyspaces> {
         let db = database::open(dir, CACHE_BYTES, has_worker)?;
-        // The log is read in ranges of existing keys. So filters would be useless, and small blocks would only make
-        // writing slower.
+        // The log is only read by range scans over existing keys, so Bloom filters would be useless, and
+        // small blocks would only slow down writes.
         let options = || {
             KeyspaceCreateOptions::default()
                 .max_memtable_size(MEMTABLE_BYTES)
@@ -284,8 +284,8 @@ impl Keyspaces {
         let size = self.log.memtable_bytes();
         if size > 0 && size + bytes > MEMTABLE_BYTES {
             self.log.flush()?;
-            // `hard` gets only a few bytes with every batch. Its memtable would take days to fill, and no journal could
-            // be deleted until then.
+            // The hard state keyspace gets only a few bytes with every batch. Its memtable would take days to
+            // fill, and no journal could be deleted until then.
             if self.db.journal_count() > 1 {
                 self.hard.flush()?;
             }
@@ -304,7 +304,7 @@ impl Keyspaces {
 }
 
 fn key_index(key: &[u8]) -> u64 {
-    // Keys always have 8 bytes. Any other key becomes index 0, which breaks the chain wherever it occurs.
+    // Keys always have 8 bytes. Any other key becomes index 0, which always fails the log's continuity check.
     key.try_into().map_or(0, u64::from_be_bytes)
 }
 
@@ -382,7 +382,7 @@ impl LogReader {
             }
             entries.push(entry);
         }
-        // The log was compacted during the read, so these entries may be obsolete ones.
+        // The log was compacted during the read, so these entries may be obsolete.
         if entries.is_empty() || range.start < self.first_index() {
             return Err(gone());
         }

@@ -1,4 +1,5 @@
-//! The mark: identity, vote and synced log position of this node, stored outside of fjall.
+//! The log checkpoint file (`mark`): identity, vote and synced log position of this node, stored outside of
+//! fjall.
 //!
 //! fjall can lose the entire tail of its journal without an error. So the mark separately records this node's identity,
 //! its vote, and up to which entry the log was synced. If the log ends before the mark, entries were lost.
@@ -25,7 +26,8 @@ use crate::platform::FileExt as _;
 /// Number of bytes used in a slot. The rest of its page stays zero and is never read.
 pub const SLOT_BYTES: usize = 160;
 
-/// Distance between the slots. Each has its own page, so that no device can corrupt both with one write.
+/// Byte offset between the two slots of the checkpoint file. Each has its own page, so that no device can
+/// corrupt both with one write.
 pub const SLOT_STRIDE: u64 = 4096;
 
 const MAGIC: &[u8; 8] = b"rnacosMK";
@@ -64,10 +66,10 @@ pub struct Mark {
     pub is_old_copy: bool,
 }
 
-/// Reason why bytes cannot be read as a slot.
+/// Reason why a slot of the log checkpoint file cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SlotError {
-    /// Too few bytes.
+    /// The slot is truncated.
     #[error("the log checkpoint record is truncated")]
     Short,
     /// The slot was never written, or was overwritten with something else.
@@ -76,12 +78,12 @@ pub enum SlotError {
     /// The crc32 does not match.
     #[error("slot checksum mismatch")]
     Checksum,
-    /// The slot is intact but has another version.
+    /// The slot is intact but has an unsupported format version.
     #[error("unsupported slot version {0}")]
     Version(u32),
 }
 
-/// Encodes a slot.
+/// Encodes a checkpoint and its sequence number as one slot of the file.
 pub fn encode_slot(sequence: u64, mark: &Mark) -> [u8; SLOT_BYTES] {
     let mut slot = [0u8; SLOT_BYTES];
     {
@@ -160,7 +162,7 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, Mark), SlotError> {
     Ok((sequence, mark))
 }
 
-/// Contents of both slots.
+/// Result of reading the two slots of the log checkpoint file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slots {
     /// The file does not exist.
@@ -179,7 +181,7 @@ pub enum Slots {
 }
 
 impl Slots {
-    /// Reads the file without changing it.
+    /// Reads the log checkpoint file without changing it.
     ///
     /// # Errors
     /// The file exists but cannot be read.
@@ -222,7 +224,7 @@ pub(crate) struct MarkFile {
 }
 
 impl MarkFile {
-    /// Creates the file with both slots, and syncs it and its directory.
+    /// Creates the log checkpoint file with both slots, and syncs it and its directory.
     pub(crate) fn create(path: &Path, mark: Mark, faults: &Faults) -> Result<MarkFile, StorageError> {
         let error = |source| StorageError::file("cannot create", path, source);
         let file = OpenOptions::new()
@@ -268,7 +270,7 @@ impl MarkFile {
         })
     }
 
-    /// The contents of the newest slot.
+    /// Returns the most recently written checkpoint.
     pub(crate) fn mark(&self) -> &Mark {
         &self.mark
     }

@@ -41,7 +41,7 @@ pub(crate) fn membership_at_index(
         .map(|(_, configuration)| configuration)
 }
 
-/// Writes the file atomically.
+/// Writes the file `members` atomically.
 pub(crate) fn store(
     path: &Path,
     memberships: &[(Index, Configuration)],
@@ -50,8 +50,8 @@ pub(crate) fn store(
     dir::replace_file(path, &encode_file(memberships), faults)
 }
 
-/// Reads the file. Returns `None` if it is missing or corrupt, which is acceptable because it only duplicates data in
-/// the log.
+/// Reads the file `members`. Returns `None` if it is missing or corrupt, which is acceptable because it only
+/// duplicates data in the log.
 pub(crate) fn load(path: &Path) -> Result<Option<Memberships>, StorageError> {
     Ok(dir::read(path)?.and_then(|bytes| decode_file(&bytes)))
 }

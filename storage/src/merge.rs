@@ -1,4 +1,4 @@
-//! Merges the stored runs of the state tables, after checking the free disk space.
+//! LSM compaction: merges the sorted runs of the state tables, after checking the free disk space.
 //!
 //! A merge writes new tables before the old ones are deleted, so it needs space before it frees any. A fjall worker
 //! would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and this
@@ -23,7 +23,7 @@ use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
 use plan::{LEVELED_TRIGGER_RUNS, MERGE_HEADROOM_BYTES, MergePlan, SCAN_BYTES_MAX};
 
-/// Interval at which the thread checks for work without being woken.
+/// Interval at which the merge thread checks for work without being woken.
 const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When space is low, the thread pauses for a multiple of a merge's duration if the merge failed or was smaller than
@@ -38,7 +38,7 @@ const ROW_OVERHEAD_BYTES: usize = 32;
 #[derive(Clone, Copy)]
 pub(crate) struct BlockedMerge {
     pub(crate) no_room: InsufficientSpace,
-    /// Whether the merge fits once the rows in memory are stored.
+    /// Whether flushing the buffered deletions would shrink the merge enough to fit on the disk.
     pub(crate) removals_help: bool,
 }
 
@@ -46,17 +46,17 @@ pub(crate) struct BlockedMerge {
 #[derive(Clone, Copy)]
 pub(crate) struct LiveRowsSize {
     pub(crate) bytes: u64,
-    /// The last log entry that the size includes.
+    /// Applied index at which the size was measured.
     pub(crate) index: Index,
 }
 
 /// Upper estimates of the size that a full merge writes.
 #[derive(Clone, Copy)]
 struct FullMergeEstimate {
-    /// The manifest whose tables were read.
+    /// Number of the manifest that the estimate is based on.
     manifest: u64,
     stored_bytes: u64,
-    /// The size after the rows in memory are stored.
+    /// Size of the live rows once the write buffer is flushed.
     live: LiveRowsSize,
 }
 
@@ -118,7 +118,7 @@ impl Store {
             true => Some(MergePlan::All),
             false => levels.plan(garbage, is_tight, SystemTime::now()),
         };
-        // The volume only reserves space for the regular merge of a large state.
+        // Disk space is only reserved for the regular merge, so a full merge of a large state may not fit.
         let fitting = due.filter(|plan| {
             self.room
                 .check_space_for_merge(levels.merge_output_bytes_max(*plan))
@@ -211,7 +211,8 @@ impl Store {
         Ok(())
     }
 
-    /// Reads all rows, unless nothing has changed since the last count.
+    /// Estimates the output size of a full merge by scanning all rows. Reuses the last estimate if nothing
+    /// has changed.
     fn count_rows(&self, last: Option<FullMergeEstimate>) -> Result<FullMergeEstimate, StorageError> {
         let manifest = self.tree.manifest_number();
         let (gathered, snapshot) = self.view();

@@ -62,7 +62,7 @@ pub struct WriterMetrics {
     pub syncs: AtomicU64,
     /// Duration of a commit (write, sync, memtable), in microseconds.
     pub sync_us: Histogram<15>,
-    /// Number of completed [`raft::Persist`].
+    /// Number of completed [`raft::Persist`] writes.
     pub persists: AtomicU64,
     /// Number of entries written.
     pub entries: AtomicU64,
@@ -76,7 +76,8 @@ pub struct WriterMetrics {
     pub free_bytes: AtomicU64,
     /// While space is low: size of the rows that must be deleted, because merges alone cannot free enough space.
     pub excess_bytes: AtomicU64,
-    /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Read this first.
+    /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Load this field before
+    /// `excess_bytes`.
     pub excess_index: AtomicU64,
     /// 1 after a failed write or sync.
     pub failed: AtomicU64,

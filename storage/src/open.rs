@@ -162,8 +162,8 @@ impl OpenContext {
     /// the correct files are restored.
     fn mark_suspect(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
-        // After a start from an older copy of the data directory, the other members have the missing entries. This need
-        // not be true for any other loss.
+        // After a start from an older copy of the data directory, the other members have the missing entries.
+        // After any other kind of data loss, they may not.
         self.mark.is_old_copy &= self.suspicion.is_some();
         self.suspicion = Some(since);
         self.findings.push(Finding::Suspect {
@@ -195,7 +195,7 @@ impl OpenContext {
         let reason = self.reason.clone();
         let reason = reason.unwrap_or_else(|| {
             format!(
-                "the loss was detected at start number {since} of this node and has not been accepted yet"
+                "data loss was detected at start count {since} of this node and has not been accepted yet"
             )
         });
         Err(OpenError::LoneSuspect {
@@ -215,7 +215,8 @@ impl OpenContext {
         Ok(())
     }
 
-    /// When an operator accepts a loss, points keyspaces without a usable `current` to their newest intact manifest.
+    /// When an operator accepts a loss, points keyspaces without a usable `current` file to their newest
+    /// intact manifest.
     fn restore_manifests(
         &mut self,
         found: DatabaseScan,
@@ -267,7 +268,7 @@ impl OpenContext {
         }
         change.removed = removed;
         let above = std::mem::take(&mut log.chain.above);
-        // Without free space, the in-place rewrite of the journal has to suffice.
+        // Without free space, omit the entries and rely on the earlier in-place rewrite of the journal.
         let has_room = self
             .room
             .check_space_for_run(above.iter().map(|it| it.size_bytes() as u64).sum())
@@ -302,7 +303,7 @@ impl OpenContext {
                 (mark.term, mark.vote.or(found.vote))
             }
         };
-        // If the log's records are lost, its entries may have a higher term than all remaining records.
+        // If the hard state was lost, the log entries may have a higher term than any stored term.
         let newest = log.last().id.term;
         let (term, vote) = if newest > term {
             (newest, None)
@@ -442,7 +443,7 @@ impl OpenContext {
         let Some(cluster_id) = self.mark.cluster_id else {
             return Err(OpenError::FormatDamaged {
                 path: self.folder.paths.format(),
-                reason: "the file is missing, and the log checkpoint file (`mark`) has no cluster ID",
+                reason: "the FORMAT file is missing, and the log checkpoint file (`mark`) has no cluster ID",
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);

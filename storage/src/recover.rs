@@ -1,5 +1,6 @@
-//! Manual repair of corrupt data directories: `rnacos recover inspect | accept-loss | put-back | force-single`. The
-//! functions work on the directory of a stopped node and return a report. The caller must ask for confirmation first.
+//! Manual repair of corrupt data directories:
+//! `rnacos recover inspect | accept-loss | unquarantine | force-single`. The functions work on the directory
+//! of a stopped node and return a report. The caller must ask for confirmation first.
 
 mod inspect;
 mod quarantine;
@@ -173,7 +174,7 @@ pub fn force_single_node(
         voters: [node.id].into(),
         outgoing: Default::default(),
     };
-    // A new term, in which no leader of the old cluster can have written an entry.
+    // Use a new term, in which no leader of the old cluster can have written an entry.
     let term = opened.recovered.hard_state.term.next();
     let entry = Entry::seal(
         EntryId {

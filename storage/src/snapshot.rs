@@ -78,7 +78,7 @@ impl Snapshots {
         for entry in fs::read_dir(dir).map_err(error)? {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
-                // An unfinished file, which is useless.
+                // Delete the temporary file of an unfinished snapshot.
                 Some("tmp") if path.ends_with(CREATING_FILE) || path.ends_with(RECEIVING_FILE) => {
                     dir::remove(&path)?
                 }
@@ -123,7 +123,7 @@ impl Snapshots {
             .cloned()
     }
 
-    /// The newest file.
+    /// Returns the newest snapshot file.
     pub(crate) fn latest_file(&self) -> Option<SnapshotFile> {
         self.state().latest.clone()
     }
@@ -208,7 +208,7 @@ impl Snapshots {
         fill(&mut |key, value| {
             unchecked_bytes += (key.len() + value.len()) as u64;
             if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
-                // Other parts of the server write to the disk as well.
+                // Recheck the free space, because other components write to the same disk.
                 self.0.room.check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
@@ -307,7 +307,7 @@ impl Snapshots {
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
-                reason: "the first chunk is missing",
+                reason: "the first snapshot chunk is missing",
             });
         };
         if active.is_due_for_sync(chunk) {
@@ -431,11 +431,11 @@ impl SnapshotReceiver {
         let skip = self
             .offset
             .checked_sub(chunk.offset)
-            .ok_or_else(|| damaged("a chunk is missing"))?;
+            .ok_or_else(|| damaged("a snapshot chunk is missing"))?;
         let skip = usize::try_from(skip).unwrap_or(usize::MAX).min(chunk.data.len());
         let new = chunk.data.slice(skip..);
         if self.offset + new.len() as u64 > self.meta.size_bytes {
-            return Err(damaged("the data exceeds the expected size"));
+            return Err(damaged("the received data exceeds the expected snapshot size"));
         }
         let error = |source| StorageError::file("cannot write", &self.path, source);
         self.file.write_all_at(&new, self.offset).map_err(error)?;
@@ -448,7 +448,7 @@ impl SnapshotReceiver {
         Ok(())
     }
 
-    /// Checks that size, checksum and header are as announced.
+    /// Checks that size, checksum and header match the metadata sent by the leader.
     fn verify(&self) -> Result<(), StorageError> {
         let damaged = |reason| StorageError::SnapshotDamaged {
             path: self.path.clone(),
@@ -473,7 +473,7 @@ impl SnapshotReceiver {
             checksum: self.meta.checksum,
         };
         if stream.log_position() != point || stream.configuration() != &self.meta.configuration {
-            return Err(damaged("the header does not match the expected metadata"));
+            return Err(damaged("the snapshot header does not match the expected metadata"));
         }
         Ok(())
     }
@@ -494,7 +494,7 @@ pub struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// Reads the name and the header. [`SnapshotFile::verify`] checks the blocks.
+    /// Opens a snapshot file, and parses its name and header. [`SnapshotFile::verify`] checks the blocks.
     pub fn open(path: &Path) -> Result<SnapshotFile, StorageError> {
         let error = |source| StorageError::file("cannot read", path, source);
         let damaged = |reason| StorageError::SnapshotDamaged {
@@ -611,7 +611,7 @@ impl SnapshotFile {
     }
 }
 
-/// `<index>-<term>-<crc32 of the file>.snapshot`
+/// Returns the snapshot's file name: `<index>-<term>-<crc32 of the file>.snapshot`.
 fn file_name(meta: &SnapshotMeta) -> String {
     format!(
         "{:020}-{:020}-{:08x}.snapshot",

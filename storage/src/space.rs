@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use raft::DiskSpaceLevel;
 
-/// Default reserve.
+/// Default amount of disk space that is kept free.
 pub const RESERVE_BYTES: u64 = 512 << 20;
 
 /// For volumes smaller than this, the default reserve is a tenth of their size.
@@ -62,7 +62,7 @@ pub(crate) struct DiskBudget {
     full_at: Mutex<Option<Instant>>,
 }
 
-/// Space that merges need before they free any.
+/// Disk space reserved for merges, which write new tables before they delete the old ones.
 #[derive(Default)]
 struct MergeReservations {
     /// Maximum size written by the next merge; during a merge, by the one after it.
@@ -73,7 +73,7 @@ struct MergeReservations {
 struct RunningMerge {
     /// Maximum size written by this merge.
     cost_bytes: u64,
-    /// Free bytes at its start.
+    /// Free bytes when the merge started.
     free_bytes: u64,
     /// Bytes written by the log and by new sorted runs since the merge started.
     others_bytes: u64,
@@ -136,7 +136,7 @@ impl DiskBudget {
         self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
-    /// Checks whether there is space for a run of rows in addition to the current merge.
+    /// Checks whether there is space for a new sorted run in addition to the current merge.
     pub(crate) fn check_space_for_run(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, merges| {
             let left = merges.remaining_bytes(seen.free_bytes);
@@ -168,7 +168,8 @@ impl DiskBudget {
         })
     }
 
-    /// Records that a write failed for lack of space. Once its files are deleted, the volume no longer looks full.
+    /// Records that a write failed for lack of space. This must be remembered, because the volume no longer
+    /// looks full once the partial files are deleted.
     pub(crate) fn record_disk_full(&self) {
         *self.full_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
@@ -185,7 +186,7 @@ impl DiskBudget {
         self.merges().under_way.is_some()
     }
 
-    /// Free bytes. If they cannot be determined, a very large number.
+    /// Returns the free bytes on the volume, or a very large number if they cannot be determined.
     pub(crate) fn free_bytes(&self) -> u64 {
         self.measure(0).map_or(u64::MAX, |seen| seen.free_bytes)
     }
@@ -223,7 +224,7 @@ impl DiskBudget {
         self.free_bytes.load(Ordering::Relaxed)
     }
 
-    /// Checks the volume. `pending_bytes` are in memory and will be written in any case.
+    /// Measures the free space. `pending_bytes` is the size of the buffered data that must still be flushed.
     fn measure(&self, pending_bytes: u64) -> Option<Measurement> {
         let volume = (self.probe)().ok()?;
         let free_bytes = volume.free_bytes;
@@ -261,7 +262,7 @@ impl DiskBudget {
 pub struct InsufficientSpace {
     /// Maximum number of bytes that would have been written.
     pub needed_bytes: u64,
-    /// Number of bytes available for it.
+    /// Number of bytes available for the write.
     pub free_bytes: u64,
 }
 
@@ -341,8 +342,8 @@ impl SpaceMonitor {
     }
 }
 
-/// Computes the level that follows `level`. It only becomes critical when the volume is actually almost full. At the
-/// low level there is still space for a merge, and deletions must be accepted.
+/// Computes the new disk space level from the current `level`. It only becomes critical when the volume is
+/// actually almost full. At the low level there is still space for a merge, and deletions must be accepted.
 fn next_level(level: DiskSpaceLevel, seen: Measurement) -> DiskSpaceLevel {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
@@ -426,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn only_live_rows_count_as_excess() {
+    fn excess_bytes_excludes_already_deleted_rows() {
         let room = DiskBudget::new(statvfs(Path::new(".")), None);
         let mut watch = SpaceMonitor::new(Arc::new(room));
         watch.seen = measure(2_900, 900);

@@ -1,7 +1,7 @@
 //! Stores applied rows in fjall, the embedded key-value store (an LSM tree) that holds the state tables.
 //!
 //! ```text
-//!  commit ──▶ `gathering` ─────▶ `storing` ────────▶ run in fjall
+//!  commit ──▶ active buffer ───▶ flushing ─────────▶ run in fjall
 //!             buffer in memory   the sealed buffer   sorted table files with the rows and their applied position, synced
 //! ```
 //!
@@ -59,8 +59,8 @@ use crate::write_buffer::{KeyRange, RowChange, WriteBuffer, WriteBufferView};
 /// and how often runs are merged. Rows that change several times within one buffer are stored once.
 const WRITE_BUFFER_BYTES: usize = 8 << 20;
 
-/// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not beyond the
-/// fraction of the free disk space set by the divisor below.
+/// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not
+/// beyond the fraction of the free disk space set by [`FREE_SPACE_DIVISOR`].
 const FLUSH_BACKLOG_FACTOR: usize = 8;
 const FREE_SPACE_DIVISOR: u64 = 32;
 
@@ -69,9 +69,9 @@ const FREE_SPACE_DIVISOR: u64 = 32;
 const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
 const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
-/// When disk space is low, a run must wait for the previous merge, and the write buffer may meanwhile grow to this
-/// multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are never
-/// written to disk.
+/// When disk space is low, a flush must wait for the previous merge, and the write buffer may meanwhile grow
+/// to this multiple of the normal size. So deletions can continue, and history rows that are deleted during
+/// this time are never written to disk.
 const LOW_SPACE_FACTOR: usize = 32;
 
 /// Number of unmergeable sorted runs at which the next flush waits. It leaves a margin to [`RUNS_LISTED_MAX`].
@@ -80,24 +80,23 @@ const UNMERGEABLE_RUNS_MAX: usize = 200;
 /// Number of additional sorted runs that may be stored if their deletions make the merge fit on the disk.
 const EXTRA_DELETION_RUNS_MAX: usize = 40;
 
-/// Number of keys of a run that are sampled to estimate the size of the rows that it overwrites: under load, and
-/// (below) on an idle node.
+/// Number of keys sampled from a flush under load, to estimate the size of the rows that it overwrites.
 const KEY_SAMPLES_UNDER_LOAD: usize = 32;
 const KEY_SAMPLES_WHEN_IDLE: usize = 2_048;
 
 /// A node with continuous writes counts as idle if no write buffer has filled up for this long.
 const IDLE_THRESHOLD: Duration = Duration::from_secs(60);
 
-/// Retry delay after a run has filled the volume.
+/// Retry delay after a flush has failed because the disk is full.
 const DISK_FULL_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Polling interval of a waiting thread.
+/// Polling interval of a thread that waits for a flush or a merge.
 const STORE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Interval at which a waiting thread rechecks the disk space.
 const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The database of the state, and the rows still to be stored in it.
+/// The fjall database of the state tables, with its write buffers.
 pub(crate) struct Store {
     pub(crate) tree: Tree,
     pub(crate) folder: PathBuf,
@@ -119,7 +118,7 @@ pub(crate) struct Store {
     _lock: Arc<DataDirLock>,
 }
 
-/// Rows that are newer than those in fjall.
+/// State of the write buffers, which hold rows that are not flushed to fjall yet.
 struct BufferState {
     /// The applied position, including the buffered rows.
     applied: LogBase,
@@ -137,17 +136,18 @@ struct BufferState {
     held: Option<InsufficientSpace>,
     /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
     is_quiet: bool,
-    /// When `is_quiet` last became false.
+    /// When the node last stopped being idle.
     busy_at: Instant,
-    /// Set when writes have paused, until the thread has decided whether the write buffer is worth flushing.
+    /// Set when writes have paused, until the flush thread has decided whether the write buffer is worth
+    /// flushing.
     must_rest: bool,
-    /// Set if there is a new run, or space has become low.
+    /// Set if a new sorted run was flushed, or disk space has become low.
     has_merge_work: bool,
     /// Set if there is not enough disk space for the next merge.
     stuck: Option<BlockedMerge>,
     /// The latest size of the live rows, measured while disk space was low.
     live: Option<LiveRowsSize>,
-    /// Lowest number of the tables that a failed run or merge may have left behind.
+    /// Lowest table number that a failed flush or merge may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
     closing: bool,
@@ -295,7 +295,7 @@ impl Store {
         self.lock_buffers().durable
     }
 
-    /// The last log entry whose rows are stored.
+    /// Index of the last log entry whose rows are flushed.
     pub(crate) fn stored_index(&self) -> Index {
         self.lock_buffers().stored.id.index
     }
@@ -308,8 +308,8 @@ impl Store {
             storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
         };
-        // A run may complete concurrently, but its rows are still in `storing`. A later run cannot complete, because
-        // sealing its write buffer requires this lock.
+        // A flush may complete concurrently, but the view still has its rows in the sealed buffer. A later
+        // flush cannot complete, because sealing its write buffer requires this lock.
         (gathered, self.tree.snapshot())
     }
 
@@ -356,7 +356,8 @@ impl Store {
         Ok(())
     }
 
-    /// Waits as long as these changes take at [`THROTTLED_BYTES_PER_S`], or until the previous write buffer is flushed.
+    /// Throttles a commit to [`THROTTLED_BYTES_PER_S`]. Returns early once the previous write buffer is
+    /// flushed.
     fn throttle_commit<'a>(
         &self,
         layers: MutexGuard<'a, BufferState>,
@@ -426,7 +427,7 @@ impl Store {
     /// Flushes the buffered rows when disk space is low, so that merging them can free the space of deleted rows. Does
     /// not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
-        // Runs that cannot be merged would only pile up.
+        // Skip the flush if merging is impossible, because sorted runs would only accumulate.
         if self.lock_buffers().stuck.is_none() && !self.verifier.is_state_damaged() {
             self.seal_buffer_if_large_enough(1)?;
         }
@@ -636,8 +637,8 @@ impl Store {
         self.room.record_written_bytes(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
-        // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and an installation
-        // waits until this is `None`.
+        // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and a snapshot
+        // installation waits until this is `None`.
         let mut layers = self.lock_buffers();
         layers.storing = None;
         (layers.stored, layers.durable) = (point, point);
@@ -673,14 +674,14 @@ impl Store {
         changes: impl Iterator<Item = Result<RowChange, StorageError>>,
     ) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
-        // Rows from the journal become a run as well.
+        // Count two new sorted runs, because rows recovered from the journal are flushed as a separate run.
         if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.lock_buffers().unfinished_from.is_some() {
             return Err(InsufficientSpace::disk_full(bytes).into());
         }
         let error = |source| self.convert_error(source);
         self.write_tables(bytes, || {
             let mut run = self.tree.keyspace.start_ingestion().map_err(error)?;
-            // Written first, because it belongs to table 0 and keys must ascend.
+            // The applied position is written first, because it belongs to table 0 and keys must ascend.
             run.write(APPLIED_POSITION_KEY, encode_applied_position(point))
                 .map_err(error)?;
             for change in changes {
@@ -716,7 +717,7 @@ impl Store {
         Err(InsufficientSpace::disk_full(bytes).into())
     }
 
-    /// Waits for the run that is being written, and deletes the files left by failed runs and merges. Only called by
+    /// Waits for the current flush, and deletes the files left by failed flushes and merges. Only called by
     /// the merge thread, before each merge.
     pub(crate) fn remove_unfinished_tables(&self) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);

@@ -40,7 +40,7 @@ const CACHE_BYTES_PER_CORE: u64 = 1 << 20;
 const CACHE_BYTES_MIN: u64 = 4 << 20;
 const CACHE_BYTES_MAX: u64 = 64 << 20;
 
-/// Maximum length of a row's key. fjall's limit is 65,535 including the table's byte.
+/// Maximum length of a row's key. fjall's limit is 65,535 including the one-byte table prefix.
 pub const KEY_BYTES_MAX: usize = 60_000;
 
 /// A table, identified by the first byte of its rows' keys.
@@ -67,7 +67,7 @@ pub(crate) struct TablesContext {
 pub struct Tables(Arc<RunningStore>);
 
 impl Tables {
-    /// Opens or creates the tables. The scanner must have checked the directory first.
+    /// Opens or creates the tables. The journal scanner must have checked the directory first.
     ///
     /// Returns `Ok(None)` if the record of the applied position is corrupt.
     pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
@@ -105,7 +105,7 @@ impl Tables {
         &self.0.store
     }
 
-    /// Log position of the rows.
+    /// Position of the last log entry applied to the tables.
     pub fn applied_position(&self) -> LogBase {
         self.store().applied_position()
     }
@@ -131,8 +131,8 @@ impl Tables {
             .map(Bytes::from))
     }
 
-    /// A consistent view of the rows of `table` whose keys begin with `prefix`, ascending. The keys are returned
-    /// without the table's byte.
+    /// A consistent view of the rows of `table` whose keys begin with `prefix`, ascending. The keys are
+    /// returned without the one-byte table prefix.
     pub fn scan(&self, table: Table, prefix: &[u8]) -> Rows {
         self.view().scan(table, prefix)
     }
@@ -169,7 +169,7 @@ impl Tables {
         self.store().tree.levels().total_bytes()
     }
 
-    /// The verifier of these tables and of the log.
+    /// Returns the background checksum verifier of these tables and of the log.
     pub fn verifier(&self) -> &Verifier {
         &self.store().verifier
     }
@@ -192,7 +192,8 @@ impl TablesBatch {
         self.put_with(table, key, |out| out.extend_from_slice(value.as_ref()));
     }
 
-    /// Sets a row to the bytes that `write` appends. It must not change the bytes before them.
+    /// Sets a row to the bytes that `write` appends. `write` must not modify the existing contents of the
+    /// buffer.
     pub fn put_with(&mut self, table: Table, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         check_user_key(table, key);
         self.changes.put(table.0, key, write);
@@ -235,7 +236,7 @@ impl TablesView {
         self.gathered.applied
     }
 
-    /// As [`Tables::get`].
+    /// Returns the value of a row in this view.
     ///
     /// # Errors
     /// A failed read.
@@ -251,7 +252,7 @@ impl TablesView {
             .map(Bytes::from))
     }
 
-    /// As [`Tables::scan`].
+    /// Like [`Tables::scan`], but reads from this view.
     pub fn scan(&self, table: Table, prefix: &[u8]) -> Rows {
         let start = row_key(table, prefix);
         let end = match fjall::util::prefix_to_range(&start).1 {
@@ -270,7 +271,7 @@ impl TablesView {
         self.rows(&KeyRange { start, end }, 1)
     }
 
-    /// Upper limit for the size of all rows. Includes removed and replaced ones.
+    /// Upper bound on the total size of all rows, including deleted and overwritten rows.
     pub(crate) fn size_bytes_max(&self) -> u64 {
         self.tables.size_bytes() + self.gathered.bytes()
     }
@@ -307,7 +308,7 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Reads the next stored row, unless one is already waiting.
+    /// Reads the next stored row, unless one was already read ahead.
     fn read_ahead(&mut self) -> Result<(), StorageError> {
         if self.next_stored.is_none()
             && let Some(item) = self.stored.next()
@@ -370,7 +371,7 @@ fn remove_journals(dir: &Path) -> fjall::Result<()> {
     Ok(())
 }
 
-/// Maximum length of a key in a snapshot, including the table's byte.
+/// Maximum length of a key in a snapshot, including the one-byte table prefix.
 pub(crate) const FULL_KEY_BYTES_MAX: usize = KEY_BYTES_MAX + 1;
 
 fn check_user_key(table: Table, key: &[u8]) {

@@ -16,16 +16,18 @@ use crate::dir::Paths;
 use crate::error::StorageError;
 use crate::journal::Database;
 
-/// Interval between the starts of two passes.
+/// Interval between the starts of two verification passes.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
-/// Interval after a pass that failed or found corruption. An operator may have restored a good file.
+/// Retry interval after a verification pass that failed or found corruption. An operator may have restored a
+/// good file.
 const VERIFY_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Interval at which the thread checks the clock. The first pass starts this long after startup.
+/// Interval at which the verifier checks whether a pass is due. The first pass starts this long after
+/// startup.
 const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// After each chunk, the thread pauses for this multiple of the time that the chunk took.
+/// After each chunk, the verifier pauses for this multiple of the time that the chunk took.
 const VERIFY_PAUSE_FACTOR: u32 = 32;
 
 /// Delay after which detected corruption is checked again. A merge may have replaced the file while it was being read.
@@ -103,7 +105,7 @@ impl Verifier {
         self.0.changed.notify_all();
     }
 
-    /// Starts the thread. It stops when the returned handle is dropped.
+    /// Starts the verification thread. It stops when the returned handle is dropped.
     pub(crate) fn start(&self) -> Result<VerifierThread, StorageError> {
         let verifier = self.clone();
         let builder = std::thread::Builder::new().name("verifier".into());
@@ -143,7 +145,7 @@ impl Verifier {
         }
     }
 
-    /// Waits for `time` or until `ends` returns true. Breaks if the thread must stop.
+    /// Waits for `time` or until `ends` returns true. Returns `Break` if the thread must stop.
     fn wait(&self, time: Duration, ends: impl Fn(&Progress) -> bool) -> ControlFlow<()> {
         let waited = self
             .0

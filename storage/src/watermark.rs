@@ -1,5 +1,4 @@
-//! An increasing number that is reserved in advance, so that a restarted process continues above all numbers used
-//! before.
+//! A persistent high-water mark, which keeps timestamps increasing across restarts.
 //!
 //! The service registry issues thousands of timestamps per second from memory. The disk only stores a *high-water mark*
 //! above all of them. It is raised before the timestamps reach it, and so rarely that nothing has to wait for it. The
@@ -21,10 +20,10 @@ const WATERMARK_BYTES: usize = 17;
 /// Size of the data in files written before [`Watermark::ahead_ms`] was added.
 const LEGACY_WATERMARK_BYTES: usize = 9;
 
-/// Contents of the file.
+/// Contents of the high-water mark file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermark {
-    /// Upper limit of the numbers used so far.
+    /// Upper bound on all timestamps issued so far.
     pub reserved: u64,
     /// Whether the service registry had data that clients will send again after a restart.
     pub in_use: bool,
@@ -33,7 +32,7 @@ pub struct Watermark {
     pub ahead_ms: u64,
 }
 
-/// The file `naming` in a data directory.
+/// The high-water mark file, named `naming`, in a data directory.
 #[derive(Clone, Debug)]
 pub struct WatermarkFile(PathBuf);
 
@@ -49,7 +48,7 @@ impl WatermarkFile {
     /// The file cannot be read or is corrupt.
     pub fn load(&self) -> Result<Option<Watermark>, StorageError> {
         let damaged = || {
-            let source = io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt");
+            let source = io::Error::new(io::ErrorKind::InvalidData, "the timestamp high-water mark file is corrupt");
             StorageError::file("cannot read", &self.0, source)
         };
         dir::read(&self.0)?

@@ -7,7 +7,7 @@
 
 #![expect(
     clippy::indexing_slicing,
-    reason = "numbers and places are made here, never read from a disk, and nothing is removed"
+    reason = "indices and ranges are created in this module, never read from disk, and rows are never removed"
 )]
 
 use std::collections::{BTreeSet, HashMap};
@@ -61,12 +61,13 @@ struct Rows {
     keys: Vec<u8>,
     /// The values of each commit.
     values: Vec<Bytes>,
-    /// Number of the newest row of each key. A hash table, because nearly all rows are only written and looked up.
+    /// Index in `rows` of the newest row of each key. A hash table, because nearly all rows are only written
+    /// and looked up.
     newest: HashTable<usize>,
     hasher: SecretHash,
     /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
-    /// Size of the newest rows.
+    /// Total size of the newest row of each key.
     bytes: usize,
     /// Size of the overwritten rows.
     replaced_bytes: usize,
@@ -77,9 +78,9 @@ struct Row {
     places: RowRanges,
     /// Index of the commit whose buffer contains the value.
     commit: usize,
-    /// Number of the row that this one has replaced; [`ALL_ROWS`] for none.
+    /// Index of the row that this one has replaced; [`ALL_ROWS`] for none.
     older: usize,
-    /// Number of the row that has replaced this one; [`ALL_ROWS`] for none.
+    /// Index of the row that has replaced this one; [`ALL_ROWS`] for none.
     newer: usize,
 }
 
@@ -136,7 +137,7 @@ impl Rows {
         });
     }
 
-    /// The change of a key among the first `count` rows.
+    /// Returns the latest change to a key among the first `count` rows.
     fn get(&self, key: &[u8], count: usize) -> Option<Option<Bytes>> {
         let has_key = |known: &usize| self.rows[*known].key(&self.keys) == key;
         let mut number = *self.newest.find(self.hasher.hash_one(key), has_key)?;
@@ -197,12 +198,12 @@ impl WriteBuffer {
         self.read().bytes
     }
 
-    /// The change of a key: `None` for no change, `Some(None)` for a removed row.
+    /// Returns the buffered change to a key: `None` for no change, `Some(None)` for a removed row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
         self.read().get(key, ALL_ROWS)
     }
 
-    /// The changes of the keys in a range, ascending.
+    /// Returns the buffered changes in a key range, in key order.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         self.visible_changes_in_range(range, ALL_ROWS)
     }
@@ -218,7 +219,7 @@ impl WriteBuffer {
         )
     }
 
-    /// All changes, ascending.
+    /// Returns all buffered changes in key order.
     pub(crate) fn all_changes(&self) -> impl Iterator<Item = RowChange> + use<> {
         self.all_visible_changes(ALL_ROWS)
     }
@@ -291,17 +292,17 @@ pub(crate) struct WriteBufferView {
 }
 
 impl WriteBufferView {
-    /// As [`WriteBuffer::get`].
+    /// Like [`WriteBuffer::get`], but only sees the rows in this view.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
         self.gather.read().get(key, self.count)
     }
 
-    /// As [`WriteBuffer::bytes`].
+    /// Size of the write buffer; see [`WriteBuffer::bytes`].
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// As [`WriteBuffer::changes_in_range`].
+    /// Like [`WriteBuffer::changes_in_range`], but only sees the rows in this view.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         self.gather.visible_changes_in_range(range, self.count)
     }

@@ -1,8 +1,8 @@
 //! The log writer: the only thread that writes `wal/`, the file `mark` and received snapshots.
 //!
-//! The *mark* is a small file outside the log. It records up to which entry the log must exist, and duplicates the term
-//! and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes and
-//! acknowledgements do not count until a leader has refilled its log.
+//! The *mark* is a small file outside the log. It records up to which entry the log must exist, and
+//! duplicates the term and vote. If the log ends earlier at startup, entries were lost, and the node becomes
+//! *suspect*: its votes and acknowledgements do not count until a leader has resent the missing entries.
 //!
 //! In each iteration, the thread takes all queued writes, reduces them to one final operation per key, commits them as
 //! one synced fjall batch, and completes all of them in order (group commit). Writes that arrive during a sync are
@@ -82,15 +82,15 @@ const SPACE_MEASURE_INTERVAL: Duration = Duration::from_millis(10);
 /// Idle time after which the memtables are flushed.
 const IDLE_FLUSH_DELAY: Duration = Duration::from_secs(10);
 
-/// Interval at which the thread checks the disk space and the state of fjall.
+/// Interval at which the log writer checks the disk space and the state of fjall.
 const PERIODIC_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Events reported by the log writer. The callback receives them in order on the log writer's thread, and must not
 /// block.
 #[derive(Debug)]
 pub enum WriterEvent {
-    /// This write and all earlier ones are durable, so `then_send` may be sent. There is one report for all writes
-    /// that one sync made durable.
+    /// This write and all earlier ones are durable, so `then_send` may be sent. There is one event for all
+    /// writes that one sync made durable.
     Persisted {
         /// Token of the last write.
         token: Token,
@@ -159,7 +159,7 @@ pub(crate) struct WriterState {
     pub(crate) boot: Boot,
     /// Term, vote and commit index as stored in the log.
     pub(crate) hard: HardState,
-    /// The entry after which the log starts.
+    /// The last compacted entry.
     pub(crate) base: LogBase,
     /// The last durable entry, or the compaction point if the log is empty.
     pub(crate) last: LogBase,
@@ -180,7 +180,7 @@ pub(crate) struct WriterState {
 }
 
 impl LogWriter {
-    /// Starts the thread, which calls `on_completion` for each report.
+    /// Starts the log writer thread, which calls `on_completion` for each event.
     ///
     /// # Errors
     /// The system cannot start another thread.
@@ -299,7 +299,7 @@ struct Writer<'a> {
     marked_at: Instant,
     /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
     commit: Index,
-    /// When the last iteration started.
+    /// When the writer last started processing queued writes.
     busy_at: Instant,
     /// Whether the tables were notified of the current idle period.
     is_resting: bool,
@@ -321,7 +321,7 @@ impl<'a> Writer<'a> {
             _verifying: state.tables.verifier().start()?,
             receiving: None,
             cleaner: Cleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
-                StorageError::file("cannot start a thread for", &state.members_path, source)
+                StorageError::file("cannot start the log cleaner thread for", &state.members_path, source)
             })?,
             unmarked_bytes: 0,
             marked_at: Instant::now(),

@@ -293,8 +293,8 @@ fn legacy_journal_rows_do_not_override_newer_rows() {
     assert_eq!(value(dir.path()), ("fourth".into(), Index(4)));
 }
 
-/// Many small runs sit above a larger level until they are merged with it. Meanwhile they overwrite and delete its
-/// rows, and each other's.
+/// Many small sorted runs overwrite and delete rows of each other and of a larger, older level. Merging must
+/// preserve the result.
 #[test]
 fn merges_preserve_rows() {
     let dir = temp_dir();

@@ -14,8 +14,8 @@ use crate::support::{
     temp_dir, write_sparse,
 };
 
-/// One of three members, with three synced batches of four entries, as used to measure fjall's behaviour under
-/// corruption. The last entries are above the recorded fsync position if `marked` is false.
+/// The data directory of a member of a three-node cluster, with three synced batches of four entries. The
+/// last entries are above the recorded fsync position if `marked` is false.
 struct SampleDataDir {
     dir: tempfile::TempDir,
     /// Start offsets of the batches of this run, followed by the end offset.
@@ -117,7 +117,7 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
     OpenOutcome::Whole
 }
 
-/// Every kind of corruption of a journal in `wal/`, below the recorded fsync position.
+/// Tests every kind of corruption of a journal in `wal/`, below the recorded fsync position.
 #[test]
 fn every_kind_of_journal_corruption_makes_node_suspect() {
     let sample = sample(&[1, 2, 3], true);
@@ -227,7 +227,8 @@ fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
         for bit in 0..64 {
             let outcome = sample.open_outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
             let is_last = *batch == sample.batches[2];
-            // In the last batch, the flip either preserves the order or falls under the known limitation.
+            // In the last batch, the flip either preserves the order or is indistinguishable from a torn
+            // write.
             let limit = is_last && outcome == OpenOutcome::Silent { last: 9 };
             assert!(
                 matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect) || limit,
@@ -297,7 +298,8 @@ fn scanner_detects_every_journal_bit_flip() {
     );
 }
 
-/// Opens the data directory after a sample of the same bit flips. Entries are never lost or changed silently.
+/// Opens the data directory after flipping a sample of the journal's bits. Entries are never lost or changed
+/// silently.
 #[test]
 fn bit_flips_below_synced_position_never_lose_data_silently() {
     let sample = sample(&[1, 2, 3], true);
@@ -348,8 +350,8 @@ fn suspected_data_loss_survives_restarts_until_cleared() {
     assert_eq!(node.recovered.suspicion, None);
 }
 
-/// The Raft core can detect data loss that the storage cannot. It then marks the node as suspect from this process
-/// start on.
+/// The Raft core can detect data loss that the storage cannot. It then marks the node as suspect with the
+/// current boot number.
 #[test]
 fn data_loss_detected_by_core_is_persisted() {
     let sample = sample(&[1, 2, 3], true);
@@ -539,8 +541,8 @@ fn force_single_records_former_cluster() {
 
 #[test]
 fn stale_data_dir_copy_is_suspect_and_gets_unused_boot_number() {
-    // A data directory copied before other members joined is also restored by them, so it is not treated as a single
-    // node.
+    // Even a copy from before other members joined is not treated as a single node, because those members can
+    // restore its data.
     for members in [&[1][..], &[1, 2, 3]] {
         let dir = temp_dir();
         init_data_dir(dir.path(), members);
@@ -584,7 +586,7 @@ fn only_voter_keeps_membership_after_losing_log() {
     node.apply_through_index(2);
     node.tables.sync().unwrap();
     node.close();
-    // The entry that makes it the only voter is not in the state yet.
+    // The entry that makes this node the only voter is not in the state yet.
     storage::recover::force_single_node(
         dir.path(),
         storage::ClusterId(0xd2),

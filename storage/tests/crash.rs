@@ -74,8 +74,8 @@ impl CrashImageRecorder {
     }
 }
 
-/// Opens an image twice (the first open repairs it, the second must find nothing to repair), and compares it with the
-/// state that was acknowledged when it was taken.
+/// Opens a crash image twice (the first open repairs it, the second must find nothing to repair), and
+/// compares it with the state that was acknowledged when it was taken.
 fn check_crash_image(image: &CrashImage, name: &str) {
     for round in ["first", "second"] {
         let name = format!("{name}, {round} open");
@@ -127,7 +127,8 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     }
     node.vote(2, 3).unwrap();
     camera.update_acknowledged(|promise| promise.vote = (2, Some(3)));
-    // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (R44).
+    // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (see
+    // `Bug::R44`).
     camera.update_acknowledged(|promise| promise.truncating_from = Some(3));
     let truncate_from = Some(node.prepare_truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);
@@ -404,7 +405,7 @@ fn entries_above_synced_position_are_rewritten_before_sending() {
     let mut node = Node::open_with_faults(dir.path(), camera.faults());
     node.append(1, &[b"above the mark"]).unwrap();
     node.close();
-    // The image just after the commit, when the entry is above the recorded fsync position.
+    // The crash image just after the commit, when the entry is above the recorded fsync position.
     let images = camera.images.lock().unwrap();
     let image = images
         .iter()

@@ -106,7 +106,7 @@ fn state_with_corrupt_older_journal_is_quarantined_and_rebuilt() {
 }
 
 #[test]
-fn state_of_other_history_is_quarantined_and_makes_node_suspect() {
+fn diverged_state_is_quarantined_and_makes_node_suspect() {
     let dir = member_data_dir();
     let mut node = Node::open(dir.path());
     node.append(1, &[b"entry 7"]).unwrap();

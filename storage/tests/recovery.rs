@@ -121,7 +121,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
 }
 
 #[test]
-fn queued_persists_share_sync_and_complete_in_order() {
+fn queued_writes_share_fsync_and_complete_in_order() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     // The first commit waits until everything else is queued.

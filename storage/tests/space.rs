@@ -124,7 +124,7 @@ fn deleted_rows_free_space_on_small_volume() {
 }
 
 #[test]
-fn runs_of_large_row_do_not_accumulate() {
+fn old_versions_of_large_row_do_not_accumulate() {
     const RUNS: u64 = 24;
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
@@ -157,7 +157,7 @@ fn deleted_rows_free_space_on_large_volume() {
 }
 
 #[test]
-fn run_that_fills_volume_is_removed_and_retried() {
+fn flush_that_fills_volume_is_cleaned_up_and_retried() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let is_full = Arc::new(AtomicBool::new(true));
@@ -277,7 +277,7 @@ fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>)
         apply(&mut node, row, Some(vec![row as u8; ROW_BYTES].into()));
     }
     node.tables.sync().unwrap();
-    // The reserve is 10 MiB. A run must leave a quarter of it, and a merge half of it.
+    // The reserve is 10 MiB. A flush must leave a quarter of the reserve free, and a merge must leave half.
     free_bytes.store(8 * MIB, Ordering::SeqCst);
     while node.has_enough_space() {
         next_space_report(&node);
@@ -285,8 +285,8 @@ fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>)
     (node, free_bytes)
 }
 
-/// Stores each deletion as a run until that is rejected, and returns the number of runs. fjall's manifest stores that
-/// number in one byte.
+/// Flushes each deletion as a sorted run until a flush is rejected, and returns the number of runs. fjall's
+/// manifest stores that number in one byte.
 fn delete_until_rejected(node: &mut Node) -> u64 {
     for row in 0..255 {
         apply(node, row, None);
@@ -309,7 +309,7 @@ fn assert_rows_stored(node: Node, dir: &Path, rows: u64) {
 }
 
 #[test]
-fn runs_that_cannot_be_merged_wait_for_added_space() {
+fn blocked_merge_resumes_when_space_is_added() {
     let dir = temp_dir();
     let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 400);
     let deleted = delete_until_rejected(&mut node);
@@ -318,7 +318,7 @@ fn runs_that_cannot_be_merged_wait_for_added_space() {
 }
 
 #[test]
-fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
+fn blocked_merge_resumes_after_enough_deletions() {
     let dir = temp_dir();
     let (mut node, _) = rows_without_space_for_merge(dir.path(), 400);
     for row in delete_until_rejected(&mut node)..390 {

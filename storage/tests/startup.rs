@@ -16,7 +16,7 @@ use crate::support::{
 const SINGLE_NODE: &[u64] = &[1];
 const THREE_NODES: &[u64] = &[1, 2, 3];
 
-/// Number of entries after the first. Each becomes a row of table 1.
+/// Number of entries after the initial membership entry. Each becomes a row of table 1.
 const ROWS: u64 = 400;
 
 /// A stopped node whose state has all entries in a table. With `is_cut`, the log is compacted and cannot rebuild that
@@ -149,7 +149,8 @@ fn single_node_starts_once_missing_file_is_restored() {
     );
 }
 
-/// Uses a symlink to itself, which no user can open. File permissions cannot achieve that in a test.
+/// Uses a symlink to itself, which no user can open. File permissions would not work if the test runs as
+/// root.
 #[test]
 fn unreadable_file_aborts_startup_without_changes() {
     let dir = sample_data_dir(THREE_NODES, true);
@@ -345,7 +346,7 @@ fn corrupt_log_table_below_applied_position_loses_nothing() {
     let dir = temp_dir();
     init_data_dir(dir.path(), SINGLE_NODE);
     let mut node = Node::open(dir.path());
-    // Enough for a second journal, so that the first entries are only in tables.
+    // Write enough to start a second journal, so that the first entries are only in tables.
     (0..90).for_each(|entry| node.append(1, &[&incompressible_bytes(entry, 1 << 20)]).unwrap());
     node.apply_through_index(88);
     node.tables.sync().unwrap();

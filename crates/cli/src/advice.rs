@@ -13,7 +13,7 @@ const APPROVAL_REQUIRED_MESSAGE: &str = "changes in this namespace require appro
 /// Substrings of server error messages that are meant for SDKs, each with a user-facing replacement.
 const LOGIN_ERRORS: [(&str, &str); 7] = [
     ("incorrect username or password", INVALID_CREDENTIALS_MESSAGE),
-    // The wording of servers up to version 0.4.
+    // Servers up to version 0.4 report incorrect credentials with this text.
     ("were wrong at the login", INVALID_CREDENTIALS_MESSAGE),
     ("User not found!", LOGIN_REQUIRED_MESSAGE),
     ("user not found!", LOGIN_REQUIRED_MESSAGE),

@@ -226,8 +226,8 @@ async fn remove(
         (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
         (None, None) => (whole, None),
     };
-    // Except for MCP servers, the server responds "ok" even if the entry does not exist. An unreadable entry can still
-    // be deleted.
+    // Except for MCP servers, the server responds "ok" even if the entry does not exist. A user without read
+    // permission can still delete the entry.
     if kind != AiEntryKind::Mcp
         && let Ok(Some(why)) =
             not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
@@ -390,8 +390,9 @@ async fn put_prompt(
     Ok(release::output(&context, made.said, &made.released))
 }
 
-/// Returns the variables for a new template as JSON, taken from the latest version. If the newest version is offline
-/// and has the same template, its variables are used instead, so that it is not published again.
+/// Returns the variables of the latest version as JSON, for use with a new template. If the newest version is
+/// offline and has the same template, returns its variables instead, so that the template is not published
+/// twice.
 async fn template_variables(
     context: &mut Context,
     name: &str,

@@ -176,7 +176,7 @@ pub(crate) struct Local<C: Subcommand> {
     pub(crate) json: bool,
 }
 
-/// The flag of commands that do not treat a missing object as an error.
+/// The `--must-exist` flag, for commands that succeed by default if the object does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Existence {
     /// Exit with code 1 if the object does not exist, instead of printing a warning.
@@ -248,7 +248,7 @@ Examples:
 
 /// The action that the command line selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "a process has only one")]
+#[expect(clippy::large_enum_variant, reason = "only one value exists per process, so its size is irrelevant")]
 pub(crate) enum Action {
     /// Run the server.
     Serve,
@@ -260,7 +260,7 @@ pub(crate) enum Action {
     Run(Command),
 }
 
-/// A parsed command line, with the settings for it.
+/// A parsed command line and the loaded settings.
 #[derive(Clone, Debug)]
 pub(crate) struct Parsed {
     pub(crate) action: Action,
@@ -298,7 +298,7 @@ where
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
     let wants_summary = arguments.iter().any(|argument| argument == "-h");
     let parse = |mut grammar: clap::Command| {
-        // This only affects the help of the program itself, not that of a command.
+        // The short help only replaces the top-level help, not the help of subcommands.
         if wants_summary {
             let help = summary::short_help(&grammar);
             grammar = grammar.override_help(help);
@@ -361,7 +361,7 @@ where
     })
 }
 
-/// The variable for the default of `--namespace`.
+/// Environment variable that sets the default of `--namespace`.
 const NAMESPACE: &str = "RNACOS_NAMESPACE";
 
 fn with_default_namespace(command: clap::Command, namespace: &'static str) -> clap::Command {
@@ -372,7 +372,7 @@ fn with_default_namespace(command: clap::Command, namespace: &'static str) -> cl
     command.mut_subcommands(|command| with_default_namespace(command, namespace))
 }
 
-/// Ignores the environment and settings files, so that a test gets the same server on every machine.
+/// Loads the settings of `rnacos dev` from flags only, so that a test gets the same server on every machine.
 fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) -> Result<Parsed, Refusal> {
     let conflict = |why: &str| {
         let kind = clap::error::ErrorKind::ArgumentConflict;
@@ -395,7 +395,8 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
     })
 }
 
-/// The commands, and one flag per setting. Commands accept all settings, but their help shows only the relevant ones.
+/// Builds the clap definition: all commands, and one flag per setting. Commands accept all settings, but
+/// their help shows only the relevant ones.
 pub(crate) fn grammar() -> clap::Command {
     let server = with_synonyms(Arguments::command()).args(SETTINGS.iter().map(flag));
     let names = server
@@ -436,7 +437,8 @@ fn with_synonyms(command: clap::Command) -> clap::Command {
     command.aliases(aliases).mut_subcommands(with_synonyms)
 }
 
-/// The grammar without the settings that a command hides. With all settings, a completion script is several megabytes.
+/// Builds the clap definition without hidden settings flags, which would grow a completion script to several
+/// megabytes.
 pub(crate) fn shown_grammar() -> clap::Command {
     let server = Arguments::command().args(SETTINGS.iter().map(|setting| flag(setting).global(false)));
     server.mut_subcommands(|command| {

@@ -1,5 +1,6 @@
-//! `rnacos cluster …`: shows and changes the membership of a running cluster. The command connects to the peer port of
-//! any member and authenticates with the cluster token. Without a token, this only works on the same machine.
+//! `rnacos cluster …`: shows and changes the membership of a running cluster. The command connects to the
+//! peer port of any member and authenticates with the cluster token. Without a token, it only works on the
+//! same machine.
 
 mod advice;
 mod report;

@@ -12,7 +12,7 @@ use client::{Client, Credentials, ReadConsistency, TlsFiles, Transport};
 use domain::model::address;
 use engine::settings::{self, Settings};
 
-/// A client for a server, and the format of the output.
+/// Context of a command: the API client and the output format.
 pub(crate) struct Context {
     pub(crate) client: Client,
     pub(crate) json: bool,
@@ -119,7 +119,7 @@ impl Context {
     }
 }
 
-/// The value of a flag or variable, or else that of the profile.
+/// Returns the value of a flag or environment variable, falling back to the profile.
 fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
     // In a container environment, the value may be wrapped in quotes.
     let plain = |given: &String| settings::strip_quotes(given).unwrap_or_else(|| given.clone());

@@ -40,7 +40,7 @@ const PERSISTENT_SETTINGS: [&str; 5] = [
     "RNACOS_RAFT_MEMBERS",
 ];
 
-/// HTTP ports for `--free-ports`. They and their gRPC ports are below the ephemeral port range.
+/// HTTP ports for `--free-ports`. Both the HTTP and the gRPC ports are below the ephemeral port range.
 const FREE_PORT_RANGE: std::ops::Range<u16> = 11_000..19_000;
 
 /// Number of random ports that are tried.
@@ -93,7 +93,8 @@ pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Resul
 pub struct DevServer {
     command: DevCommand,
     flags: Flags,
-    /// The data directory. It is newly created with a random name, and nothing else is ever deleted.
+    /// The temporary data directory, created with a random name. It is the only directory that `rnacos dev`
+    /// deletes.
     folder: TempDir,
 }
 
@@ -108,8 +109,9 @@ impl DevServer {
         })
     }
 
-    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports until the
-    /// server has bound both. Checking them before the start would race with other processes.
+    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports
+    /// until the server has bound both HTTP and gRPC. Checking the ports before the start would race with
+    /// other processes.
     ///
     /// # Errors
     /// Returns the reason why the server failed to start.

@@ -135,7 +135,8 @@ async fn export_to_registry(
     prunes: bool,
     settings: &Settings,
 ) -> CommandResult {
-    // With `--prune`, reading from a stale node would delete the configs that this node is missing from the target.
+    // With `--prune`, a stale read would delete configs from the target only because the node has not
+    // received them yet.
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
     let mut client = Client::new(
@@ -166,7 +167,7 @@ async fn export_to_registry(
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
-/// Compares the configs of a report with those of the other registry.
+/// Compares the configs of a report with the configs in the target registry.
 async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut there = config_md5s(client, report).await?;
     // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.
@@ -185,7 +186,7 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
     Ok(())
 }
 
-/// Reads all items from the rnacos server and writes them to the other registry.
+/// Reads all items from the rnacos server and writes them to the target registry.
 async fn copy_items(
     own: &mut Client,
     target: &mut Target,

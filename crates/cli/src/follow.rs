@@ -149,7 +149,7 @@ async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)
     })
 }
 
-/// Ends the sync, or lists the clients that still use the other registry.
+/// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     let force = if force { "true" } else { "false" };
     let done = context

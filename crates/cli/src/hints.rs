@@ -1,5 +1,5 @@
-//! Detects mistyped namespaces and groups. Hints use only lists that this user may read. If the server rejects a list
-//! request, the command is sent unchanged.
+//! Detects mistyped namespaces and groups. Hints only use data that the user may list. If the server rejects
+//! a list request, the command is sent unchanged.
 
 use std::collections::BTreeSet;
 
@@ -84,7 +84,7 @@ pub(crate) async fn missing_service_message(
     }
 }
 
-/// Warns if a new config is the first of its group, and another group is probably meant.
+/// Warns if a new config is the first of its group, and the group name is probably a mistake.
 pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group, data_id): Key<'_>) {
     let Ok(similar) = client.configs(namespace, group, "").await else {
         return;
@@ -107,10 +107,10 @@ pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group
     );
 }
 
-/// Maximum number of configs in a namespace for which all are listed to find a similar group.
+/// Maximum namespace size, in configs, up to which all configs are listed to find a similar group name.
 const LISTED_CONFIGS_MAX: u64 = 2_000;
 
-/// Warns if an instance is about to be registered in a new group, and another group is probably meant.
+/// Warns if an instance is about to be registered in a new group, and the group name is probably a mistake.
 pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): Key<'_>) {
     let listed = client.services(namespace, "").await.unwrap_or_default();
     warn_of_new_group(

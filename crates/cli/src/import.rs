@@ -136,7 +136,7 @@ struct Import {
 #[derive(Deserialize)]
 struct ImportBatchResponse {
     results: Vec<ItemImportResult>,
-    /// A newer server may name topics that this program does not know.
+    /// Untyped, because a newer server may return notice topics that this client does not know.
     #[serde(default)]
     met: Vec<serde_json::Value>,
     #[serde(default, rename = "storesBase")]
@@ -273,7 +273,8 @@ impl Import {
                 .await
             {
                 Ok(answer) => break answer,
-                // Servers before 0.4 do not support these items, which are sent in separate batches.
+                // Servers before 0.4 do not support prompts and skills, which are therefore sent in separate
+                // batches.
                 Err(ClientError::Refused(why))
                     if attempt == REQUEST_ATTEMPTS_MAX
                         && matches!(items.first(), Some(Item::Resource(_))) =>
@@ -316,7 +317,7 @@ pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Re
     }
 }
 
-/// MD5s of the configs that a server has in the namespaces of a report.
+/// Returns the MD5s of the server's configs in the namespaces that the report covers.
 pub(crate) async fn config_md5s(
     client: &mut Client,
     report: &Report,

@@ -61,7 +61,8 @@ use engine::terminal::{print, print_error};
 pub enum StartupAction {
     /// Run the server.
     Server(Box<Loaded>),
-    /// Run a throwaway server. The settings include neither its data directory nor free ports; [`DevServer`] adds them.
+    /// Run a temporary server. The settings include neither its data directory nor free ports; [`DevServer`]
+    /// adds them.
     Dev(Box<Loaded>, DevServer),
     /// Exit with this code.
     End(ExitCode),

@@ -97,7 +97,7 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
         return Err(Failure::NotDone(format!("namespace {id} not found")));
     };
     context.confirm_write(&format!("delete namespace {id}"))?;
-    let advice = format!("remove its approval rules first; list them with `rnacos namespace approvals {id}`");
+    let advice = format!("remove the namespace's approval rules first; list them with `rnacos namespace approvals {id}`");
     let deleted = context.client.delete_namespace(id).await;
     deleted.map_err(|error| replace_propose_hint(error.into(), &advice))?;
     let mut done = format!("deleted namespace {id}");

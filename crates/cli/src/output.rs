@@ -24,10 +24,11 @@ pub(crate) struct Output {
     pub(crate) note: Option<String>,
 }
 
-/// The warnings that this process has printed.
+/// Warnings already printed by this process.
 static PRINTED_WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-/// Prints a warning on standard error, unless it was printed before. The JSON result of a write repeats it.
+/// Prints a warning on standard error, unless it was printed before. The warning is also included in the JSON
+/// result of a write.
 pub(crate) fn warn(warning: impl Display) {
     let warning = warning.to_string();
     let warning = sanitize_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
@@ -136,7 +137,8 @@ pub(crate) fn format_table<T, const N: usize>(
         }
         last_column_bytes += row.last().map_or(0, |cell| cell.len());
     }
-    // The last column is not padded. Each row needs space for a line end and, while it is written, for two spaces.
+    // The last column is not padded. Each row needs space for a newline and, temporarily, for a two-space
+    // column separator.
     let padded = widths.iter().rev().skip(1).map(|width| width + 2).sum::<usize>();
     let mut text = String::with_capacity((padded + 3) * (items.len() + 1) + last_column_bytes);
     push_row(&mut text, head, widths);

@@ -30,7 +30,7 @@ impl Progress {
         let bar = ProgressBar::with_draw_target(all, ProgressDrawTarget::hidden());
         Progress(match style(all.is_some(), unit) {
             Ok(style) => bar.with_style(style),
-            // Unreachable, as a test verifies. The default style is an acceptable fallback.
+            // A test verifies that all templates are valid. The default style is an acceptable fallback.
             Err(_) => bar,
         })
     }
@@ -49,7 +49,7 @@ impl Progress {
         self.set_position(self.0.position() + 1);
     }
 
-    /// Runs `work` while showing how many of `all` bytes it has `read`.
+    /// Runs `work` while showing a progress bar. `read` counts the bytes read so far, and `all` is the total.
     pub(super) fn track_bytes_read<T>(all: u64, read: &AtomicU64, work: impl FnOnce() -> T) -> T {
         let (ended, end) = std::sync::mpsc::channel::<()>();
         std::thread::scope(|scope| {

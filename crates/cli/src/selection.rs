@@ -17,9 +17,9 @@ const HTTP_PORT_SETTINGS: [&str; 1] = ["RNACOS_HTTP_PORT"];
 /// Everything on the command line and in the environment that can select a server.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerSelection {
-    /// The value of `--url`, or of its variable for a command that has the flag.
+    /// The value of `--url`, or of `RNACOS_URL` if the command supports that flag.
     pub(crate) url: Option<String>,
-    /// The value of `--profile`, or of its variable for a command that has the flag.
+    /// The value of `--profile`, or of its environment variable if the command supports that flag.
     pub(crate) profile: Option<String>,
     /// Settings that are given as flags.
     pub(crate) flags: BTreeMap<String, String>,
@@ -52,7 +52,7 @@ impl ServerSelection {
                         "the node with data directory {directory} uses HTTP port {port}, not {}",
                         network.http_port
                     );
-                    // Without a flag for the directory, the port is the more specific choice.
+                    // Unless the data directory was given as a flag, the port takes precedence.
                     if !self.is_set_by_flag(&DATA_DIR_SETTINGS) {
                         warn(why);
                         return Ok(());
@@ -165,8 +165,8 @@ impl ServerSelection {
         }
     }
 
-    /// Fails if one of these settings is given as a flag. An environment variable or a settings file may be meant for a
-    /// server in the same environment, so those only cause a warning.
+    /// Fails if one of these settings is given as a flag. An environment variable or a settings file may be
+    /// meant for a server in the same environment, so it only causes a warning.
     fn reject_flags(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
         if self.is_set_by_flag(names) {
             return Err(Failure::NotDone(format!("{why}; {advice}")));
@@ -210,7 +210,7 @@ impl ServerSelection {
         let is_unknown =
             |name: &&String| settings::find(name).is_none() && !CLI_VARIABLES.contains(&name.as_str());
         for name in self.environment.keys().filter(is_unknown) {
-            // Kubernetes sets RNACOS_PORT for a Service of this name, and NACOS_URL belongs to other tools.
+            // Kubernetes sets RNACOS_PORT for a Service named rnacos, and NACOS_URL belongs to other tools.
             let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
             if let Some(meant) = nearest_name(name, CLI_VARIABLES, 2).filter(|_| is_ours) {
                 warn(format_args!(
@@ -227,7 +227,7 @@ fn contains_any_key(values: &BTreeMap<String, String>, names: &[&str]) -> bool {
         .any(|name| values.get(*name).is_some_and(|value| !value.trim().is_empty()))
 }
 
-/// The address at which this machine reaches a port that listens on `ip`.
+/// Returns the local address to connect to for a server that listens on `ip`.
 pub(crate) fn connect_address(ip: IpAddr) -> IpAddr {
     if ip.is_unspecified() {
         Ipv4Addr::LOCALHOST.into()
@@ -242,7 +242,7 @@ fn is_url_of_local_node(url: &str, node: SocketAddr) -> bool {
         return true;
     };
     let is_node = |at: SocketAddr| match node.ip().is_unspecified() {
-        // Only an address of this machine can be bound.
+        // Binding succeeds only if the IP address belongs to this machine.
         true => UdpSocket::bind((at.ip(), 0)).is_ok(),
         false => at.ip() == node.ip(),
     };

@@ -36,11 +36,11 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
 #[derive(Debug, Default)]
 pub(crate) struct ExportBase {
     registry: RegistryId,
-    /// Entries that the export uses to decide which side has changed.
+    /// Last synced MD5s, which the export uses to detect which side has changed.
     entries: BTreeMap<SyncKey, BaseMd5s>,
     /// Keys whose sync base belongs to another registry. An export to a second registry must not overwrite them.
     foreign: BTreeSet<SyncKey>,
-    /// Entries to store, or to remove.
+    /// Pending updates; `None` removes the entry.
     updates: BTreeMap<SyncKey, Option<BaseMd5s>>,
     /// Whether the server can store a sync base.
     is_stored: bool,
@@ -93,8 +93,9 @@ impl ExportBase {
         self.entries.get(about).map(|agreed| (agreed.ours, agreed.theirs))
     }
 
-    /// Compares the MD5s of an item with its entry. If there is a sync base but no entry, both sides have created the
-    /// item since the last sync, or it changed before its entry was stored. A difference is then a conflict.
+    /// Compares the MD5s of an item with its last synced MD5s. If there is a sync base but no entry, both
+    /// sides have created the item since the last sync, or it changed before its entry was stored. A
+    /// difference is then a conflict.
     pub(crate) fn drift(&self, entry: Option<(Md5, Md5)>, ours: Md5, theirs: Option<Md5>) -> Drift {
         match entry {
             None if self.exists() && theirs.is_some_and(|theirs| theirs != ours) => Drift::Conflict,

@@ -63,7 +63,7 @@ where
                 terminal::print_error(format_args!("rnacos: {why}; retrying"));
                 was_away = true;
             }
-            // A node that has just started may have accepted the connection before it could issue a token for it.
+            // A node that has just started may accept connections before it can issue login tokens.
             Err(Failure::Client(ClientError::NotAllowed(_))) if was_away => was_away = false,
             Err(failure) => return Err(failure),
         }

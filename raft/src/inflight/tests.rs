@@ -1,4 +1,4 @@
-//! Compares the windows with plain lists.
+//! Tests the in-flight window and the entry size queue against simple reference models.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};

@@ -193,13 +193,13 @@ fn recovered_entries_of_unknown_size_are_compacted_gradually() {
         log.append(entry);
     }
     log.mark_durable(Index(1_500));
-    // 50,000 new bytes replace half of the 100,000 bytes that were estimated for the old entries.
+    // 50,000 new bytes push out half of the 100,000 bytes that were estimated for the old entries.
     let cut = log.compaction_index(Index(1_500), 100_000).0;
     assert!((495..=505).contains(&cut), "cut at {cut}");
 }
 
-/// R13: entries 5 and 6 of term 1 are being written, are replaced by entry 5 of term 2, and are then appended again.
-/// The completion of the first write must not count for them.
+/// Entries 5 and 6 of term 1 are being written, are replaced by entry 5 of term 2, and are then appended
+/// again. The completion of the first write must not count for them. See `Bug::R13`.
 #[test]
 fn write_completion_of_overwritten_entry_is_ignored() {
     let mut writes = Writes::new(crate::types::HardState::default(), Index(4));

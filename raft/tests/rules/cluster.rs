@@ -369,7 +369,7 @@ impl Cluster {
         assert!(self.network.is_empty(), "the cluster never comes to rest");
     }
 
-    /// Delivers `count` messages.
+    /// Delivers the next `count` in-flight messages.
     pub(crate) fn deliver(&mut self, count: usize) {
         for _ in 0..count {
             let Some((from, to, message)) = self.network.pop_front() else {

@@ -1,5 +1,5 @@
-//! One test for each claim of the Raft paper ("In search of an understandable consensus algorithm") and of Ongaro's
-//! thesis, and for each hazard listed in the design (R1...).
+//! One test for each claim of the Raft paper ("In search of an understandable consensus algorithm") and of
+//! Ongaro's thesis, and for known implementation hazards.
 //!
 //! Most tests run one real node with an in-memory disk, act as its peers, and inspect every message that it sends.
 //! Claims about several nodes are tested on a full cluster.

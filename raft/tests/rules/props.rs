@@ -146,7 +146,7 @@ fn corrupt_configurations_are_rejected_or_canonical() {
     }
 }
 
-/// R38, R40: no peer message causes a panic in any role, and the node keeps working.
+/// No peer message causes a panic in any role, and the node keeps working.
 #[test]
 fn arbitrary_messages_never_panic() {
     for seed in 0..300 {
@@ -350,7 +350,8 @@ fn random_chunk(dice: &mut SeededRng, last: EntryId) -> SnapshotChunk {
     if dice.next_below(4) == 0 {
         checksum ^= 1;
     }
-    // Never complete, because the forged chunks would have to match the checksum of the entire file.
+    // The snapshot is never completed, because the forged chunks would have to match the checksum of the
+    // entire file.
     let meta = SnapshotMeta {
         last,
         checksum: Checksum(1),

@@ -159,7 +159,8 @@ fn change_membership(cluster: &mut Cluster, leader: u64, change: Change) {
     cluster.step(leader, Input::Change { id, change });
 }
 
-/// `drop_messages` drops all messages in flight; `lose TO` drops those to one node; `lose TO N` drops only the first N of those.
+/// Runs the script command `lose`. Without arguments it drops all in-flight messages; `lose TO` drops the
+/// messages to one node, and `lose TO N` only the first N.
 fn drop_messages(cluster: &mut Cluster, words: &[&str]) {
     let to = words.get(1).map(|word| NodeId(word.parse().unwrap()));
     let mut left = words.get(2).map_or(usize::MAX, |word| word.parse().unwrap());
@@ -181,7 +182,8 @@ fn drop_messages(cluster: &mut Cluster, words: &[&str]) {
     cluster.network = kept;
 }
 
-/// `restart N`, `restart N suspect`, or `restart N suspect COUNT` (which also removes the last COUNT entries).
+/// Runs the script command `restart N`, `restart N suspect`, or `restart N suspect COUNT` (which also removes
+/// the last COUNT entries).
 fn restart(cluster: &mut Cluster, id: u64, how: &[&str]) {
     let lost: usize = how.get(1).map_or(0, |word| word.parse().unwrap());
     let is_suspect = how.first() == Some(&"suspect");

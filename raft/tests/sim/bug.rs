@@ -4,29 +4,30 @@
 /// A one-line bug in the simulated storage, state machine or runtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SimBug {
-    /// R1, R2: messages that must wait for a write are sent as soon as the write is submitted.
+    /// Messages that must wait for a write are sent as soon as the write is submitted (hazards R1, R2).
     SendsBeforeSync,
-    /// R15: the log is reset to a snapshot whose file is not on the disk yet.
+    /// The log is reset to a snapshot whose file is not on the disk yet (hazard R15).
     ResetBeforeSnapshot,
-    /// R16: the applied index is not written atomically with the effects of the applied entries.
+    /// The applied index is not written atomically with the effects of the applied entries (hazard R16).
     AppliedIndexApart,
-    /// R17: a repeated operation is applied again.
+    /// A repeated operation is applied again (hazard R17).
     NoDedup,
-    /// R30: a wiped node keeps its previous incarnation.
+    /// A wiped node keeps its previous incarnation (hazard R30).
     WipeKeepsIncarnation,
-    /// R43: the suspect state (possible data loss) ends when the log reaches the recorded fsync position again.
+    /// The suspect state (possible data loss) ends when the log reaches the recorded fsync position again
+    /// (hazard R43).
     SuspicionEndsAtMark,
-    /// R44: the recorded fsync position is not lowered before a truncation below it.
+    /// The recorded fsync position is not lowered before a truncation below it (hazard R44).
     MarkNotLowered,
-    /// R48: deduplication treats all counters below the highest one as already applied.
+    /// Deduplication treats all counters below the highest one as already applied (hazard R48).
     DedupByHighest,
-    /// R48: after a restart, counters are reset but the old session is reused.
+    /// After a restart, counters are reset but the old session is reused (hazard R48).
     SessionReused,
-    /// R50: a bootstrap node with an empty disk creates a second cluster next to the running one.
+    /// A bootstrap node with an empty disk creates a second cluster next to the running one (hazard R50).
     FoundsTwice,
-    /// R51: the suspect state (possible data loss) does not survive a restart.
+    /// The suspect state (possible data loss) does not survive a restart (hazard R51).
     SuspicionForgotten,
-    /// R52: data in the page cache is treated as durable after a failed sync.
+    /// Data in the page cache is treated as durable after a failed sync (hazard R52).
     CacheTrusted,
 }
 

@@ -39,7 +39,7 @@ counters! {
     snapshots_installed,
     /// Snapshot installations that took longer than 30 election timeouts.
     long_installs,
-    /// Cases in which a follower eventually reported that a leader was missing committed entries.
+    /// Conflicts reported by a follower whose leader was missing committed entries.
     conflicts_told,
     /// Reads of older entries from a disk for a slow member.
     loads,
@@ -55,7 +55,7 @@ counters! {
     kills,
     /// Power cuts of one node.
     power_cuts,
-    /// Simultaneous power cuts of all nodes (R37).
+    /// Simultaneous power cuts of all nodes.
     blackouts,
     /// Crashes during a write that was not synced yet.
     crashes_in_flight,
@@ -97,7 +97,7 @@ counters! {
     retries,
     /// Entries whose operation had been applied before.
     duplicates_suppressed,
-    /// Writes that were definitely rejected.
+    /// Writes that were definitively rejected.
     refusals,
     /// Writes whose outcome is unknown because their node crashed.
     unknowns,

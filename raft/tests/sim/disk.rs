@@ -1,11 +1,11 @@
-//! The simulated disk of a node: log, mark (the recorded vote and fsync position), snapshots and state tables. It
-//! follows rules 1-6 of "The log" in the design.
+//! The simulated disk of a node: log, mark (the recorded vote and fsync position), snapshots and state
+//! tables. It follows the durability and recovery rules of the `storage` crate.
 //!
-//! Persists wait in a queue, several are merged into one write, and the write is synced some time later. After a crash
-//! in between, the write may or may not be on disk (the scanner drops a torn last batch entirely, so a prefix of the
-//! queue survives), and so may the update of the fsync position that follows it. A failed sync may leave the write
-//! visible in the page cache but missing from stable storage (R52). Bit rot truncates the log; either the scan detects
-//! it, or the recorded fsync position reveals it.
+//! Write requests wait in a queue, several are merged into one write, and the write is synced some time
+//! later. After a crash in between, the write may or may not be on disk (the scanner drops a torn last batch
+//! entirely, so a prefix of the queue survives), and so may the update of the fsync position that follows it.
+//! A failed sync may leave the write visible in the page cache but missing from stable storage. Bit rot
+//! truncates the log; either the scan detects it, or the recorded fsync position reveals it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use super::bug::SimBug;
 use super::machine::{Machine, decode_configuration};
 use super::rng::SeededRng;
 
-/// A log: its base and the entries after it.
+/// A simulated log: its compaction point and the entries after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
     pub(crate) base: LogBase,
@@ -43,7 +43,7 @@ impl Log {
         self.entries.get(offset as usize)
     }
 
-    /// ID and checksum at an index, including the base.
+    /// Returns the ID and checksum of the entry at `index`, which may be the compaction point.
     pub(crate) fn position_at_index(&self, index: Index) -> Option<LogBase> {
         if index == self.base.id.index {
             return Some(self.base);
@@ -100,7 +100,7 @@ impl Log {
     }
 }
 
-/// The file next to the log that records the vote and the last fsynced entry (rule 2).
+/// The file next to the log that records the vote and the last fsynced entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mark {
     /// Term and vote; its `commit` is not used.
@@ -123,14 +123,14 @@ pub(crate) struct SnapshotFile {
 /// A write that is being synced.
 #[derive(Clone, Copy, Debug)]
 struct InflightWrite {
-    /// Number of persists at the front of the queue that this write contains.
+    /// Number of queued write requests that this sync covers.
     count: usize,
     fails: bool,
 }
 
 /// Result of a completed sync, which the simulation reports to the oracle.
 pub(crate) enum SyncCompletion {
-    /// These persists are now durable, in order.
+    /// These write requests are now durable, in order.
     Done(Vec<Persist>),
     /// The sync failed. No further write becomes durable until the process restarts.
     Failed {
@@ -153,13 +153,14 @@ pub(crate) struct Disk {
     /// The log as reads see it, including the page cache.
     pub(crate) log: Log,
     hard_state: HardState,
-    /// The membership at the base of the log; empty when none is known.
+    /// The membership at the compaction point; empty when none is known.
     base_configuration: Arc<Configuration>,
     pub(crate) mark: Mark,
     pub(crate) snapshot: Option<SnapshotFile>,
     partial: Option<(SnapshotMeta, Vec<u8>)>,
-    /// The state tables, as in the page cache and (below) as guaranteed to survive a power cut.
+    /// The state tables as reads see them, including unsynced changes in the page cache.
     pub(crate) machine: Machine,
+    /// The state tables that are guaranteed to survive a power cut.
     pub(crate) machine_synced: Machine,
     queue: VecDeque<Persist>,
     flight: Option<InflightWrite>,
@@ -173,10 +174,10 @@ pub(crate) struct Disk {
     pub(crate) damaged: bool,
     /// End of the log before it lost entries without leaving evidence on this disk.
     lost: Option<EntryId>,
-    /// Whether the write being completed marks this node as suspect (possible data loss). Messages that waited for this
-    /// write were created before that.
+    /// Whether the write being completed marks this node as suspect (possible data loss). Messages that
+    /// waited for this write were created before the node became suspect.
     pub(crate) is_raising: bool,
-    /// The snapshot before the newest one, while that one is not synced ([`SimBug::ResetBeforeSnapshot`]).
+    /// The previous snapshot, kept until the newest one is synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
     /// Whether a suspect node that loses more data renews its suspect state with the current boot number (restart
@@ -236,8 +237,8 @@ impl Disk {
         true
     }
 
-    /// Rule 2: before a batch that truncates at or below the recorded fsync position, or an install that discards
-    /// entries up to it, a lower position is written and synced first.
+    /// Lowers and syncs the recorded fsync position before a truncation or a snapshot installation removes
+    /// entries at or below it.
     fn lower_synced_position(&mut self, count: usize) {
         for persist in self.queue.iter().take(count) {
             if let Some(meta) = &persist.reset_to {
@@ -248,7 +249,7 @@ impl Disk {
                 .truncate_from
                 .filter(|from| *from <= self.mark.synced.index)
             {
-                // An index below the log base is covered by the base.
+                // For a compacted index, use the compaction point.
                 let stays = self
                     .log
                     .position_at_index(from.prev())
@@ -397,8 +398,8 @@ impl Disk {
         self.behind.as_ref().map_or(&self.log, |platter| &platter.log)
     }
 
-    /// The term and vote that survive a power cut. They are stored both in the log and with the recorded fsync position
-    /// (rule 3).
+    /// The term and vote that survive a power cut. They are stored both in the log and with the recorded
+    /// fsync position.
     pub(crate) fn durable_vote(&self) -> HardState {
         self.behind
             .as_ref()
@@ -427,7 +428,7 @@ impl Disk {
         self.log.position_at_index(index)
     }
 
-    /// First index after the log base, taking submitted writes into account.
+    /// Index of the compaction point, taking submitted writes into account.
     pub(crate) fn submitted_base(&self) -> Index {
         let resets = self
             .queue
@@ -655,7 +656,7 @@ impl Disk {
 
     // ---- opening -----------------------------------------------------------------------------------
 
-    /// Opens the disk like the real storage (rules 3-6).
+    /// Opens the disk and performs crash recovery, like the real storage.
     pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> OpenedDisk {
         assert!(self.flight.is_none() && self.queue.is_empty(), "opened twice");
         self.mark.boot = Boot(self.mark.boot.0 + 1);
@@ -665,7 +666,7 @@ impl Disk {
         let newly_suspect = self.update_suspicion();
         self.reset_log_to_applied();
         if self.bug != Some(SimBug::CacheTrusted) {
-            // Rule 6: the data is rewritten and synced before the node responds to any message.
+            // The data is rewritten and synced before the node responds to any message.
             self.behind = None;
             self.mark.synced = self.log.last().id;
             self.mark.hard_state = self.hard_state;
@@ -689,7 +690,8 @@ impl Disk {
         }
     }
 
-    /// Rule 3: the higher term wins; within a term, a vote wins over no vote.
+    /// Merges the two stored copies of the vote: the higher term wins; within a term, a vote wins over no
+    /// vote.
     fn merge_votes(&mut self) {
         let marked = self.mark.hard_state;
         if marked.term > self.hard_state.term {
@@ -756,7 +758,7 @@ impl Disk {
         assert!(self.install_snapshot(&meta));
     }
 
-    /// Updates the suspect state (possible data loss) according to rule 5. Returns whether the node has just become
+    /// Updates the suspect state (possible data loss) at startup. Returns whether the node has just become
     /// suspect.
     fn update_suspicion(&mut self) -> bool {
         let mark = self.mark.synced;
@@ -779,7 +781,7 @@ impl Disk {
             && self.log.position_at_index(applied.id.index) != Some(applied)
     }
 
-    /// Rule 5: a log that ends before the applied index is reset to that index. The state is synced first.
+    /// Resets a log that ends before the applied index to that index. The state is synced first.
     fn reset_log_to_applied(&mut self) {
         if self.machine.applied.id.index <= self.log.last().id.index {
             return;

@@ -27,8 +27,9 @@ impl World {
         self.drain_effects(at)
     }
 
-    /// Executes effects until there are none left. If the plan applies entries immediately, they are applied here in a
-    /// loop, because a backlog can have thousands of entries and the core may emit them one by one.
+    /// Executes effects until there are none left. If the simulation is configured to apply entries
+    /// immediately, they are applied here in a loop, because a backlog can have thousands of entries and the
+    /// core may emit them one by one.
     pub(crate) fn drain_effects(&mut self, at: usize) -> CheckResult {
         loop {
             let Some(process) = &mut self.nodes[at].process else {
@@ -430,7 +431,7 @@ impl World {
         Ok(())
     }
 
-    /// R3: the first commit of a leader is an entry of its own term.
+    /// The first commit of a leader is an entry of its own term. See `Bug::R3`.
     fn check_first_commit(&mut self, at: usize) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");

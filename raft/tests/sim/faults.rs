@@ -1,5 +1,5 @@
-//! Fault injection, within the limits that the design tolerates: at any time, in every membership that a node may act
-//! on, a majority of the voters has lost no data. Beyond that, only the recovery command helps.
+//! Fault injection, within the limits that the cluster must tolerate: at any time, in every membership that a
+//! node may act on, a majority of the voters has lost no data. Beyond that, only the recovery command helps.
 
 use raft::DiskSpaceLevel;
 
@@ -62,7 +62,7 @@ impl World {
         self.stop(at, true)
     }
 
-    /// R37: cuts the power of all nodes simultaneously.
+    /// Cuts the power of all nodes simultaneously.
     fn power_cut_all_nodes(&mut self, _: usize) -> CheckResult {
         self.counters.blackouts += 1;
         for at in 0..self.nodes.len() {
@@ -176,7 +176,7 @@ impl World {
         Ok(())
     }
 
-    /// Empties the data directory. The node is a different member from now on (R30).
+    /// Empties the data directory. The node is a different member from now on (see `Bug::R30`).
     fn wipe_data_dir(&mut self, at: usize) -> CheckResult {
         if !self.may_lose_data(at) {
             return Ok(());
@@ -202,7 +202,7 @@ impl World {
         Ok(())
     }
 
-    /// [`SimBug::FoundsTwice`]: `AUTO_INIT` on an empty disk next to a running cluster (R50).
+    /// [`SimBug::FoundsTwice`]: `AUTO_INIT` on an empty disk next to a running cluster.
     fn bootstrap_again(&mut self, at: usize) {
         let member = self.nodes[at].member();
         let founding = raft::Configuration {
@@ -235,7 +235,7 @@ impl World {
         Ok(())
     }
 
-    /// Drops the outgoing or the incoming messages of one node, for one peer or for all (R34).
+    /// Drops the outgoing or the incoming messages of one node, for one peer or for all.
     fn partition_one_way(&mut self, at: usize) -> CheckResult {
         let only = if self.dice.one_in(2) {
             Some(self.dice.next_below(NODES_MAX as u64) as usize)

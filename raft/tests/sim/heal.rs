@@ -1,6 +1,7 @@
-//! The healing phase, without faults. Within a bounded time there must be a leader, every member must have caught up,
-//! every suspicion must be cleared, wiped nodes must be members again, and one write and one read of every key must
-//! succeed. Then all replicas must be equal and contain every acknowledged write.
+//! The healing phase, without faults. Within a bounded time there must be a leader, every member must have
+//! caught up, no node may still be suspected of data loss, wiped nodes must be members again, and one write
+//! and one read of every key must succeed. Then all replicas must be equal and contain every acknowledged
+//! write.
 
 use bytes::Bytes;
 use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
@@ -22,9 +23,9 @@ impl World {
     /// Runs the healing phase.
     pub(crate) fn heal(&mut self) -> CheckResult {
         self.end_faults()?;
-        // Use a light client load instead of the plan's, so that the writes below can settle.
+        // Reduce the client load, so that the writes below can complete.
         self.plan.client_every_us = 5 * MICROS_PER_MS;
-        // The log writer must merge all queued writes, or a disk that the plan made slow never catches up.
+        // The log writer must merge all queued writes, or a slow simulated disk never catches up.
         self.plan.fold_max = usize::MAX;
         // With one single-entry append in flight at a time, thousands of entries to resend, and the slowest disks and
         // links, a lagging node would appear to be stuck.

@@ -41,7 +41,7 @@ impl Violation {
 /// Result of a check: success, or the first violation.
 pub(crate) type CheckResult = Result<(), Violation>;
 
-/// Number of one incarnation of a member, so that a set of members fits into a `u64` bit set.
+/// Small integer ID of one incarnation of a member, so that a set of members fits into a `u64` bit set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MemberUid(pub(crate) u8);
 

@@ -1,5 +1,5 @@
-//! The replicated state machine of the simulated cluster: a few versioned registers, sessions for exactly-once
-//! semantics (R16, R17, R48), and a digest of all applied entries.
+//! The replicated state machine of the simulated cluster: a few versioned registers, sessions for
+//! exactly-once semantics (see `Bug::R16`), and a digest of all applied entries.
 //!
 //! It is deterministic: it depends only on the entry and its own state.
 
@@ -91,7 +91,7 @@ pub(crate) enum ApplyOutcome {
     Membership,
     /// The session was opened.
     Opened(OpId),
-    /// A stale or duplicate open request.
+    /// A stale or duplicate request to open a session was ignored.
     OpenIgnored(OpId),
     /// The key was written and now has this version.
     Written {

@@ -10,8 +10,9 @@ use super::rng::SeededRng;
 pub(crate) struct Envelope {
     pub(crate) from: usize,
     pub(crate) to: usize,
-    /// The incarnations of the intended recipient: the one in the sender's membership, and the one that last contacted
-    /// the sender. The handshake rejects any other (R33). If both are `None`, any incarnation is accepted.
+    /// The incarnations of the intended recipient: the one in the sender's membership, and the one that last
+    /// contacted the sender. The handshake rejects any other. If both are `None`, any incarnation is
+    /// accepted.
     pub(crate) meant: [Option<Incarnation>; 2],
     pub(crate) message: Message,
 }
@@ -72,7 +73,7 @@ impl Network {
         self.cut[from] & (1 << to) != 0
     }
 
-    /// Cuts one direction.
+    /// Drops all messages in one direction of a link.
     pub(crate) fn cut_link(&mut self, from: usize, to: usize) {
         self.cut[from] |= 1 << to;
     }

@@ -36,9 +36,9 @@ pub(crate) struct Node {
     pub(crate) life: u64,
     /// A restart is scheduled.
     pub(crate) starting: bool,
-    /// Nothing reaches the process before this time (R36).
+    /// Nothing reaches the process before this time.
     pub(crate) paused_until: u64,
-    /// Until this time, syncs take twenty times as long (R25).
+    /// Until this time, syncs take twenty times as long.
     pub(crate) slow_until: u64,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Process {
     pub(crate) space: DiskSpaceLevel,
     pub(crate) memberships: Memberships,
     pub(crate) cursors: Cursors,
-    /// Last index that the core has emitted for applying.
+    /// Last index that the Raft core has passed to the state machine.
     pub(crate) given: Index,
     pub(crate) apply_queue: VecDeque<raft::Entry>,
     pub(crate) apply_scheduled: bool,

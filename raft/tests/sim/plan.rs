@@ -42,12 +42,12 @@ pub(crate) struct OperationWeights {
 /// All parameters that are derived from the seed before the simulation starts.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
-    /// Initial number of voters: 1..=5, including even numbers (R37).
+    /// Initial number of voters: 1..=5, including even numbers.
     pub(crate) voters: usize,
     /// Empty nodes that may be added.
     pub(crate) spares: usize,
     pub(crate) config: Config,
-    /// Length of a tick of each node's clock, in µs: clocks run at different rates (R10).
+    /// Length of a tick of each node's clock, in µs: clocks run at different rates.
     pub(crate) tick_us: Vec<u64>,
     pub(crate) delay_min_us: u64,
     pub(crate) delay_max_us: u64,
@@ -59,7 +59,7 @@ pub(crate) struct Plan {
     pub(crate) duplicate_ppm: u32,
     /// Whether a node that is already suspected of data loss renews that state when it loses more data.
     pub(crate) renews_suspicion: bool,
-    /// Whether the transport rejects a peer with an unexpected incarnation (R33). Otherwise the core alone must
+    /// Whether the transport rejects a peer with an unexpected incarnation. Otherwise the core alone must
     /// distinguish incarnations.
     pub(crate) handshake: bool,
     /// Whether messages omit the fields that version 0.1 does not support.
@@ -69,7 +69,7 @@ pub(crate) struct Plan {
     pub(crate) sync_min_us: u64,
     pub(crate) sync_max_us: u64,
     pub(crate) sync_fail_ppm: u32,
-    /// Maximum number of persists merged into one sync.
+    /// Maximum number of write requests merged into one sync.
     pub(crate) fold_max: usize,
     /// Probability that the recorded fsync position advances to the end of the log after a sync, in parts per million.
     pub(crate) mark_raise_ppm: u32,
@@ -92,7 +92,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Generates the plan of a seed.
+    /// Generates the simulation parameters from a seed.
     pub(crate) fn generate(dice: &mut SeededRng, bug: Option<SimBug>) -> Plan {
         let voters = dice.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
         let spares = dice.size(0, 2);
@@ -166,7 +166,7 @@ impl Plan {
     }
 }
 
-/// Generates small limits, so that every window fills up and reopens within a run.
+/// Generates small limits, so that every flow control window fills up and drains within a run.
 fn random_config(dice: &mut SeededRng) -> Config {
     // A membership of all nodes must fit into one entry.
     let entry_bytes_max = dice.size(450, 900);

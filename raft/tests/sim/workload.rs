@@ -117,7 +117,8 @@ impl World {
         let Some(write) = process.proposer.pending.get(&counter) else {
             return Ok(());
         };
-        // A rejection is only definite if the write was sent once and the network cannot have duplicated it.
+        // A rejection is only definitive if the write was sent once and the network cannot have duplicated
+        // it.
         if write.sent > 1 || !give_up || self.plan.duplicate_ppm > 0 {
             return Ok(());
         }
@@ -281,8 +282,8 @@ impl World {
 
     // ---- the operator ------------------------------------------------------------------------------
 
-    /// Requests a membership change from the leader: the one that a wiped node needs, or else a random one that keeps a
-    /// quorum of intact voters.
+    /// Requests a membership change from the leader: one that replaces a wiped node, or else a random change
+    /// that keeps a quorum of intact voters.
     pub(crate) fn request_membership_change(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());

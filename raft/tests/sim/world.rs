@@ -186,7 +186,7 @@ impl World {
         Ok(world)
     }
 
-    /// Writes entry 1 on every voter. Spare nodes get empty data directories.
+    /// Writes the initial membership entry on every voter. Spare nodes get empty data directories.
     fn bootstrap(&mut self) -> CheckResult {
         let total = self.plan.voters + self.plan.spares;
         for at in 0..total {

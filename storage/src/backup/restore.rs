@@ -28,7 +28,7 @@ pub struct NewNode {
     pub id: NodeId,
     /// Incarnation; must be random.
     pub incarnation: Incarnation,
-    /// Address at which other nodes reach it.
+    /// Peer address of the node.
     pub address: String,
     /// ID of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
     pub cluster_id: ClusterId,
@@ -153,7 +153,7 @@ fn single_member_configuration(node: &NewNode) -> Configuration {
     }
 }
 
-/// Removes the data of an unfinished restore. The backup contains all of it.
+/// Removes the data of an unfinished restore. Nothing is lost, because the backup still has that data.
 fn remove_unfinished_restore(paths: &Paths) -> io::Result<()> {
     for dir in [paths.wal(), paths.state(), paths.snapshots()] {
         ignore_not_found(fs::remove_dir_all(dir))?;

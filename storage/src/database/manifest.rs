@@ -113,7 +113,8 @@ pub(crate) struct TableFile {
 }
 
 impl TableFile {
-    /// Checks the end of the file. fjall trusts the numbers there, and can run out of memory if they are wrong.
+    /// Checks the trailer of the table file. fjall trusts its offsets and lengths, and can run out of memory
+    /// if they are wrong.
     pub(crate) fn check_trailer(&self) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| {
             let size = file.metadata()?.len();
@@ -129,8 +130,9 @@ impl TableFile {
         self.check(|file| self.has_checksum(file, &mut |_| ControlFlow::Continue(())))
     }
 
-    /// Like [`TableFile::verify`], but bypasses the page cache. After each chunk, `pause` is called with the time that
-    /// the chunk took. If `pause` breaks, no corruption is reported.
+    /// Like [`TableFile::verify`], but bypasses the page cache. After each chunk, `pause` is called with the
+    /// time that the chunk took. If `pause` returns `Break`, verification stops and no corruption is
+    /// reported.
     pub(crate) fn verify_throttled(
         &self,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,

@@ -15,7 +15,7 @@ fn open(dir: &Path, has_worker: bool) -> Tree {
     Tree::new(db, keyspace)
 }
 
-/// Stores a run. An empty value removes the row.
+/// Ingests a sorted run. An empty value removes the row.
 fn store_run(tree: &Tree, rows: &[(&str, &str)]) {
     let mut run = tree.keyspace.start_ingestion().unwrap();
     for (key, value) in rows {

@@ -16,16 +16,16 @@ pub(crate) struct Chain {
     pub(crate) last: LogBase,
     /// First index of each run of entries of one term.
     pub(crate) terms: Vec<(Index, Term)>,
-    /// Memberships in these entries.
+    /// Memberships found in the verified entries.
     pub(crate) memberships: Memberships,
     /// The entries above the requested index.
     pub(crate) above: Vec<Entry>,
     /// Cumulative size of the log at sampled entries, and at the last one.
     sizes: Vec<(Index, u64)>,
     bytes: u64,
-    /// Reason why the chain ended before the last key.
+    /// Why verification stopped before the end of the log.
     pub(crate) broken: Option<String>,
-    /// The read error that ended the chain.
+    /// The read error that stopped verification.
     pub(crate) failure: Option<StorageError>,
 }
 

@@ -39,12 +39,13 @@ fn memtables_are_bounded_while_flushes_stall() {
     assert!(sealed_max <= SEALED_MEMTABLES_MAX + 1, "{sealed_max} memtables");
 }
 
-/// `hard` gets a record with every batch, so no journal can be deleted before its memtable is flushed as well.
+/// The hard state keyspace gets a record with every batch, so no journal can be deleted before its memtable
+/// is flushed as well.
 #[test]
 fn idle_flush_frees_memtables_and_sealed_journals() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
-    // The first flush after 64 MB completes a journal.
+    // The first flush after 64 MB seals a journal.
     write_and_measure_memtables(&wal, 80);
     while wal.read(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
         wal.check_not_poisoned().unwrap();

@@ -1,16 +1,18 @@
-//! Chooses the next merge.
+//! Chooses the next merge (LSM compaction) of the state tables.
 
 use std::time::{Duration, SystemTime};
 
 use crate::internals::Levels;
 
-/// Number of runs that triggers a merge, because reading the history has to search each run.
+/// Number of sorted runs that triggers a merge. A config history lookup must search every run.
 const MERGE_TRIGGER_RUNS: usize = 32;
 
-/// Number of runs at which fjall's strategy starts merging. It also sets the size of the first level: 64 MiB per run.
+/// Number of sorted runs at which fjall's leveled strategy starts merging. It also sets the size of the first
+/// level: 64 MiB per run.
 pub(super) const LEVELED_TRIGGER_RUNS: u8 = 12;
 
-/// Total size of the runs that triggers a merge. Each merge also rewrites older rows, so frequent merges cost more CPU.
+/// Total size of the sorted runs that triggers a merge. Each merge also rewrites older rows, so frequent
+/// merges cost more CPU.
 const MERGE_TRIGGER_BYTES: u64 = 256 << 20;
 
 /// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds.
@@ -18,13 +20,13 @@ const MERGE_TRIGGER_BYTES: u64 = 256 << 20;
 const CONSTRAINED_MERGE_BYTES_MIN: u64 = 64 << 20;
 const CONSTRAINED_MERGE_BYTES_MAX: u64 = 192 << 20;
 
-/// Space is tight unless the volume has this much more than the next merge needs.
+/// Disk space counts as tight if less than this remains beyond what the next merge needs.
 pub(super) const MERGE_HEADROOM_BYTES: u64 = 4 * MERGE_TRIGGER_BYTES;
 
 /// Memory use of a scan above which memory counts as tight. An idle node then merges its runs.
 pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
 
-/// Maximum size of tables that are completely rewritten under load. New runs wait for a merge, so it must be short.
+/// Maximum total table size for a full merge under load. Flushes wait for a merge, so it must be short.
 const FULL_MERGE_UNDER_LOAD_BYTES_MAX: u64 = 1 << 30;
 
 /// Minimum size of deleted and overwritten rows that justifies a merge.
@@ -38,7 +40,7 @@ const UNMERGED_AGE_MAX: Duration = Duration::from_secs(12 * 3_600);
 pub(super) enum MergePlan {
     /// Merge all tables into the last level. Only this is guaranteed to free the space of deleted rows.
     All,
-    /// Use the strategy of fjall, which merges the runs into the first level that has tables.
+    /// Use fjall's leveled compaction, which merges the sorted runs into the first level that has tables.
     Leveled,
 }
 
@@ -51,8 +53,8 @@ impl Levels {
         self.unmerged_since.is_none()
     }
 
-    /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and overwritten
-    /// rows, or `None` under load, when more of them would follow immediately.
+    /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and
+    /// overwritten rows, or `None` under load, when new garbage would accumulate immediately.
     pub(super) fn plan(
         &self,
         quiet_garbage: Option<u64>,
@@ -73,12 +75,14 @@ impl Levels {
         (self.runs >= MERGE_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.regular_plan())
     }
 
-    /// Whether a scan needs much memory that a short merge would save. `largest_bytes` sums the largest row of each run.
+    /// Whether a short merge would substantially reduce the memory use of scans. `largest_bytes` sums the
+    /// largest row of each run.
     pub(super) fn has_large_rows(&self, largest_bytes: u64) -> bool {
         largest_bytes >= SCAN_BYTES_MAX && self.regular_plan() == MergePlan::All
     }
 
-    /// The regular merge for runs that are due. The volume must reserve the space for it.
+    /// The strategy used when the sorted runs reach a merge threshold. Disk space must be reserved for this
+    /// merge.
     pub(super) fn regular_plan(&self) -> MergePlan {
         match self.total_bytes() <= FULL_MERGE_UNDER_LOAD_BYTES_MAX {
             true => MergePlan::All,
@@ -95,7 +99,8 @@ impl Levels {
         }
     }
 
-    /// Whether merging is so far behind that the next run must wait. Both plans have work to do then.
+    /// Whether merging is so far behind that the next flush must wait. In that case, either merge strategy
+    /// makes progress.
     pub(crate) fn is_merge_overdue(&self) -> bool {
         let is_too_large = self.run_bytes >= 2 * CONSTRAINED_MERGE_BYTES_MAX
             && self.runs >= usize::from(LEVELED_TRIGGER_RUNS);

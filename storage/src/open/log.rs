@@ -141,8 +141,8 @@ impl OpenContext {
             self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
-            // A crash can corrupt the log or the file `mark`, but not both. So one of them was corrupted in another
-            // way.
+            // A crash can corrupt the log or the file `mark`, but not both. So a crash alone cannot explain
+            // this corruption.
             self.mark_suspect(
                 "a record in the log checkpoint file (`mark`) and the end of the log are both unreadable"
                     .to_owned(),
@@ -205,8 +205,8 @@ impl OpenContext {
         })
     }
 
-    /// Makes a log with a corrupt table start at the applied position, if it is intact from there on. The state
-    /// includes all earlier entries, so nothing is lost.
+    /// If a table of the log is corrupt but all entries after the applied position are intact, drops the
+    /// earlier entries. They are already applied, so nothing is lost.
     pub(super) fn skip_corrupt_prefix(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
         let applied = tables.applied_position();
         let Some(membership) = membership::membership_at_index(&self.memberships, applied.id.index) else {

@@ -165,7 +165,7 @@ impl OpenContext {
                     "log entry {} differs from the entry that was applied",
                     applied.id.index
                 ))?;
-                let tables = self.discard_state(log, tables, "they have diverged from the log")?;
+                let tables = self.discard_state(log, tables, "the applied state has diverged from the log")?;
                 if tables.applied_position().id.index < log.base.base.id.index {
                     return self.catch_up_state(log, tables);
                 }
@@ -208,8 +208,8 @@ impl OpenContext {
     }
 
     fn reset_log(&mut self, log: &mut Log, point: LogBase) {
-        // If this node may continue because it is the only voter, it remains so, even if the state has not reached the
-        // latest membership.
+        // A node that was allowed to start as the only voter must remain the only voter, even if it has not
+        // applied the latest membership.
         let is_lone = membership::is_only_voter(&self.memberships, self.mark.node_id);
         let newest = self.memberships.last().map(|(_, configuration)| configuration);
         let known = match newest.filter(|_| is_lone) {

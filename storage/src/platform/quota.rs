@@ -17,8 +17,8 @@ const BLOCK_BYTES: u64 = 1_024;
 
 /// The quotas of this process on a volume.
 pub(crate) struct Quotas {
-    /// Block device of the volume. `None` if the device is hidden, or if the file system has none and therefore no such
-    /// quotas.
+    /// Block device of the volume. `None` if the device is hidden, or if the file system has none and
+    /// therefore no user or group quotas.
     device: Option<PathBuf>,
 }
 
@@ -29,7 +29,7 @@ impl Quotas {
         }
     }
 
-    /// The part of the volume that this process may use.
+    /// Limits the total and free size of the volume to the quotas of this process.
     pub(crate) fn restrict_volume(&self, volume: Volume) -> Volume {
         let Some(device) = &self.device else { return volume };
         let owners = [
@@ -48,8 +48,8 @@ impl Quotas {
     }
 }
 
-/// The lower of the two limits, in bytes; `None` if there is no limit. Above the soft limit, writes fail after a grace
-/// period of some days.
+/// The lower of the soft and hard limits, in bytes; `None` if there is no limit. Above the soft limit, writes
+/// fail after a grace period of some days.
 fn effective_limit_bytes(limits_blocks: [Option<u64>; 2]) -> Option<u64> {
     let set = limits_blocks.into_iter().flatten().filter(|blocks| *blocks > 0);
     set.min().map(|blocks| blocks.saturating_mul(BLOCK_BYTES))
@@ -70,7 +70,8 @@ fn block_device(dir: &Path) -> io::Result<PathBuf> {
     let name = about.lines().find_map(|line| line.strip_prefix("DEVNAME="));
     let name = name.ok_or(io::ErrorKind::NotFound)?;
     let device = Path::new("/dev").join(name);
-    // The systemd unit hides devices and forbids `quotactl`. Under the unit of version 0.3, that call kills the process.
+    // The systemd unit hides devices and forbids `quotactl`. With the unit file of version 0.3, that call
+    // kills the process.
     fs::metadata(&device).map(|_| device)
 }
 

@@ -58,7 +58,7 @@ pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Returns whether both describe the same file, and not two files that had the same name.
+/// Returns whether two metadata values refer to the same inode.
 pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     (one.dev(), one.ino()) == (other.dev(), other.ino())
 }
@@ -122,7 +122,7 @@ pub(crate) fn space_probe(dir: &Path) -> SpaceProbe {
 #[cfg(target_os = "linux")]
 fn is_out_of_inodes(dir: &Path, stat: &rustix::fs::StatVfs) -> bool {
     use rustix::fs::{Mode, OFlags};
-    /// Exceeds the number of files that flushes and merges create between two checks.
+    /// Minimum number of free inodes: more than flushes and merges use between two checks.
     const FREE_INODES_MIN: u64 = 64;
     let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
     match (stat.f_files, stat.f_favail) {

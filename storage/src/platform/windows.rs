@@ -15,13 +15,13 @@ use crate::space::{SpaceProbe, Volume};
 /// Positional reads and writes, with the same method names as on Unix. NOTE: On Windows they also move the file cursor,
 /// so they must not be mixed with sequential I/O on the same file.
 pub trait FileExt {
-    /// Reads some bytes, and returns how many were read.
+    /// Reads bytes at an offset, and returns how many were read.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
 
-    /// Fills the buffer.
+    /// Reads enough bytes at an offset to fill the buffer.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 
-    /// Writes all bytes.
+    /// Writes the entire buffer at an offset.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 }
 
@@ -68,7 +68,7 @@ pub fn private_file_options() -> OpenOptions {
     OpenOptions::new()
 }
 
-/// Always `None`: Windows has no such limit that an operator could raise.
+/// Always `None`: Windows has no open file limit that an operator could raise.
 pub fn exhausted_file_limit(_: &io::Error) -> Option<FileLimit> {
     None
 }
@@ -95,7 +95,7 @@ pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
-/// Files are not sparse unless a program requests it.
+/// Returns the file length, because Windows files are not sparse by default.
 pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
     metadata.len()
 }
@@ -115,7 +115,7 @@ pub(crate) fn space_probe(dir: &Path) -> SpaceProbe {
         let (mut free_bytes, mut total_bytes) = (0, 0);
         // SAFETY: The name is null-terminated, the two output variables outlive the call, and the last pointer may be
         // null.
-        #[expect(unsafe_code, reason = "the standard library does not offer this call")]
+        #[expect(unsafe_code, reason = "the standard library cannot query free disk space")]
         let result = unsafe {
             GetDiskFreeSpaceExW(
                 name.as_ptr(),

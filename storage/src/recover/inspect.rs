@@ -21,9 +21,9 @@ pub struct Inspection {
     pub format: Option<Format>,
     /// Contents of the file `mark`: the node's identity, vote and last fsynced log position.
     pub slots: Slots,
-    /// Journals of the log.
+    /// Result of scanning the journals of the log.
     pub log: JournalRepairs,
-    /// Journals of the state tables.
+    /// Result of scanning the journals of the state tables.
     pub state: JournalRepairs,
     /// One message for each corrupt or missing table, manifest and snapshot.
     pub damage: Vec<String>,
@@ -197,7 +197,7 @@ fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Resu
     if let Some(since) = mark.suspicion {
         write!(
             f,
-            "; SUSPECT since start number {since}: acknowledged entries may be missing"
+            "; SUSPECT since start count {since}: acknowledged entries may be missing"
         )?;
     }
     writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })

@@ -1,4 +1,5 @@
-//! Quarantined logs in `aside/`: finds their last entries, and appends the log of another member to that of this node.
+//! Quarantined logs in `aside/`: finds their last entries, and appends the log of another member to this
+//! node's log.
 //!
 //! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these
 //! logs may be the only copies of acknowledged writes. Together with the state of an intact member, they contain all
@@ -20,7 +21,7 @@ use crate::log::{Wal, WalChange, entry_position};
 /// which would modify it.
 pub(super) const LAST_ENTRY_FILE: &str = "LAST";
 
-/// A log in `aside/`.
+/// A Raft log in the quarantine directory `aside/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuarantinedLog {
     /// Path of the log.
@@ -43,7 +44,7 @@ impl std::fmt::Display for QuarantinedLog {
 pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
     match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
-        // The journals provide nearly the same information.
+        // The file is optional: the last index can also be estimated from the journals.
         Err(error) if error.is_disk_full() => Ok(()),
         written => written,
     }
@@ -103,7 +104,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     let directory = DataDir::open(dir)?;
     let other = open_source_log(&directory, source).map_err(unusable)?;
     let Some((_, base)) = other.read_metadata_records()? else {
-        return Err(unusable("its first record is missing or corrupt".to_owned()));
+        return Err(unusable("the log's metadata is missing or corrupt".to_owned()));
     };
     let opened = directory.start(super::options(layout))?;
     let (own, last) = (&opened.writer.state, opened.recovered.last);
@@ -115,7 +116,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     }
     if joint > last.index {
         return Err(unusable(format!(
-            "it starts after entry {joint}, but the log of this node ends at entry {}",
+            "the source log starts after entry {joint}, but the log of this node ends at entry {}",
             last.index
         )));
     }
@@ -129,7 +130,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
         .is_none_or(|(point, first)| first.previous != point.checksum)
     {
         return Err(unusable(format!(
-            "its entry {joint} differs from that of this node, so the two logs have diverged"
+            "the source log and this node's log have diverged: entry {joint} differs"
         )));
     }
     own.wal.commit(&WalChange {

@@ -105,7 +105,7 @@ fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Resul
     let (damage, hint) = match survey.damage.is_empty() {
         false => (survey.damage, "the database cannot be opened"),
         true if is_named => return Ok(()),
-        true => (survey.verify()?, "specify it by name to restore it anyway"),
+        true => (survey.verify()?, "specify the quarantined directory by name to restore it anyway"),
     };
     match damage.is_empty() {
         true => Ok(()),

@@ -44,7 +44,7 @@ pub struct SnapshotStream<R> {
     chain: u32,
     /// Remaining rows of the current block.
     block: Bytes,
-    /// The last key. Keys must be strictly ascending.
+    /// The key of the previous row. Keys must be strictly ascending.
     last_key: Bytes,
     rows: u64,
     finished: bool,
@@ -78,7 +78,7 @@ impl<R: Read> SnapshotStream<R> {
         this.point = decode_log_base(&mut fields);
         let length = fields.u32() as usize;
         if length > MEMBERSHIP_BYTES_MAX {
-            return Err(StreamError::Damaged("the membership is too long"));
+            return Err(StreamError::Damaged("the membership in the snapshot header exceeds the size limit"));
         }
         let membership = this.read(length)?;
         header.extend_from_slice(&membership);
@@ -97,14 +97,14 @@ impl<R: Read> SnapshotStream<R> {
         self.point
     }
 
-    /// The membership at that position.
+    /// The membership at the snapshot's log position.
     pub fn configuration(&self) -> &Configuration {
         &self.configuration
     }
 
     fn read(&mut self, length: usize) -> Result<Vec<u8>, StreamError> {
         if length as u64 > self.left {
-            return Err(StreamError::Damaged("the data is truncated"));
+            return Err(StreamError::Damaged("the snapshot data is truncated"));
         }
         let mut bytes = vec![0; length];
         self.reader.read_exact(&mut bytes)?;
@@ -119,7 +119,7 @@ impl<R: Read> SnapshotStream<R> {
             return self.read_trailer();
         }
         if length as usize > BLOCK_BYTES_MAX {
-            return Err(StreamError::Damaged("a block is too long"));
+            return Err(StreamError::Damaged("a snapshot block exceeds the size limit"));
         }
         let crc = FieldReader(&self.read(4)?).u32();
         let block = self.read(length as usize)?;
@@ -136,10 +136,10 @@ impl<R: Read> SnapshotStream<R> {
         let mut fields = FieldReader(&trailer);
         let rows = fields.u64();
         if fields.bytes(8) != Some(TRAILER_MAGIC) || fields.u32() != trailer_crc(self.chain, rows) {
-            return Err(StreamError::Damaged("the trailer does not match the data"));
+            return Err(StreamError::Damaged("invalid magic number or checksum in the snapshot trailer"));
         }
         if rows != self.rows || self.left != 0 {
-            return Err(StreamError::Damaged("missing rows or trailing bytes"));
+            return Err(StreamError::Damaged("the snapshot has missing rows or trailing bytes"));
         }
         self.finished = true;
         Ok(())
@@ -157,13 +157,13 @@ impl<R: Read> SnapshotStream<R> {
         let value_length = fields.u32() as usize;
         let end = 8usize.saturating_add(key_length).saturating_add(value_length);
         if end > self.block.len() {
-            return Err(StreamError::Damaged("a row extends beyond its block"));
+            return Err(StreamError::Damaged("a snapshot row extends beyond its block"));
         }
         let key = self.block.slice(8..8 + key_length);
         let value = self.block.slice(8 + key_length..end);
         self.block = self.block.slice(end..);
         if !is_user_key(&key) || key <= self.last_key {
-            return Err(StreamError::Damaged("rows are out of order"));
+            return Err(StreamError::Damaged("snapshot rows are not in key order"));
         }
         self.last_key = key.clone();
         self.rows += 1;

@@ -12,8 +12,8 @@ use raft::Index;
 use crate::error::StorageError;
 use crate::log::Wal;
 
-/// Interval at which the thread checks again. Entries can be flushed to a table after their removal, and a full volume
-/// can delay a deletion.
+/// Interval at which the cleaner looks for obsolete tables. Entries can be flushed to a table after their
+/// removal, and a full volume can delay a deletion.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Cleaner {

@@ -119,7 +119,7 @@ impl CoalescedWrites {
             // No buffered entry remains after truncation, so read the last entry from the WAL.
             None => match state.wal.entry(stays)? {
                 Some(entry) => entry_position(&entry),
-                None => panic!("entry {stays} is not in the log, which is being truncated after it"),
+                None => panic!("cannot truncate the log after entry {stays}: the entry is missing"),
             },
         };
         if self.entries.is_empty() {
@@ -150,7 +150,7 @@ impl CoalescedWrites {
             "entry {} does not continue the checksum chain",
             entry.id.index
         );
-        assert!(entry.is_intact(), "entry {} is not intact", entry.id.index);
+        assert!(entry.is_intact(), "checksum mismatch in log entry {}", entry.id.index);
         if entry.kind == EntryKind::Configuration {
             let Ok(configuration) = raft::Configuration::decode(&entry.payload) else {
                 panic!("entry {} contains an invalid membership", entry.id.index)

@@ -138,7 +138,7 @@ impl Node {
         Node::start(open_with_faults(dir, faults).unwrap_or_else(|error| panic!("does not open: {error}")))
     }
 
-    /// The next entries after the end of the log.
+    /// Creates entries that continue the log.
     pub(crate) fn next_entries(&mut self, term: u64, payloads: &[&[u8]]) -> Vec<Entry> {
         payloads
             .iter()
@@ -319,7 +319,7 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) {
     }
 }
 
-/// The content without its trailing hole, and the full length.
+/// Reads a sparse file. Returns its content without the trailing hole, and its full length.
 pub(crate) fn read_sparse(path: &Path) -> std::io::Result<(Vec<u8>, u64)> {
     use std::os::unix::fs::FileExt;
     let file = std::fs::File::open(path)?;
@@ -333,7 +333,7 @@ pub(crate) fn read_sparse(path: &Path) -> std::io::Result<(Vec<u8>, u64)> {
     Ok((bytes, length))
 }
 
-/// The content without its trailing zeros.
+/// Reads a file without its trailing zeros.
 pub(crate) fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
     let (mut bytes, _) = read_sparse(path).expect("readable");
     let end = bytes

@@ -140,8 +140,8 @@ fn normalize_separators(path: &str) -> String {
     path.replace(std::path::MAIN_SEPARATOR, "/")
 }
 
-/// Writes files into a directory. Their paths were validated during unpacking. Returns the other files in that
-/// directory.
+/// Writes the files of a skill into a directory; their paths were validated during unpacking. Returns the
+/// existing files in the directory that are not part of the skill.
 pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
     let is_possible = |path: &&String| path.split('/').all(platform::is_valid_file_name);
     if let Some(path) = files.keys().find(|path| !is_possible(path)) {

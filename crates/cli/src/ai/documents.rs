@@ -188,7 +188,8 @@ pub(super) async fn put(
     Ok(release::output(&context, output, &released))
 }
 
-/// Describes which version is the latest after `document` was released. Warns if it is still the `previous` one.
+/// Describes which version is the latest after `document` was released. Warns if `previous` remains the
+/// latest.
 fn latest_version_message(document: &Document, previous: Option<&str>, is_latest: bool) -> String {
     let is_draft = document
         .parts

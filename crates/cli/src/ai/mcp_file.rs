@@ -152,7 +152,7 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
             return Err(invalid_document("url", why));
         }
     }
-    // This field describes the state of the registry that the file was exported from.
+    // The `is_latest` flag describes the state of the registry that the file was exported from.
     if let Some(detail) = server.get_mut("versionDetail").and_then(Value::as_object_mut) {
         detail.remove("is_latest");
     }
@@ -163,7 +163,7 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
     Ok(server)
 }
 
-/// Adds the fields from which Nacos clients read the protocol and addresses to a `server.json`. Returns the
+/// Extends a `server.json` with the protocol and address fields that Nacos clients read. Returns the
 /// `endpointSpecification` if the server has an address without variables.
 fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();

@@ -87,7 +87,8 @@ impl Promotion {
             .client
             .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
             .await;
-        // These keys are used only for a hint, which unauthenticated clients do not get.
+        // The environment-specific keys are only used for a hint, so errors such as a missing login are
+        // ignored.
         let all = all.ok().flatten().unwrap_or_default();
         let target = NamespaceId::new(to);
         let settings = all
@@ -202,8 +203,8 @@ impl Promotion {
             let mut params = vec![("bizTags", tags.as_str())];
             params.extend(keeps_number.then_some(("targetVersion", copy.version.as_str())));
             let file = (copy.kind == Kind::Skill).then_some(&*copy.content);
-            // The files may specify a different version. The server increments a version number that is not higher than
-            // those in the target.
+            // The files of a skill may declare a different version. If the requested version is not higher
+            // than all versions in the target namespace, the server assigns the next one.
             params.extend(file.map(|_| ("version", copy.version.as_str())));
             if file.is_none() {
                 prompt = Prompt::read(&copy.content)

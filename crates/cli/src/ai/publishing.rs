@@ -18,7 +18,8 @@ pub(super) struct AiWriteRequest<'a> {
 }
 
 impl AiWriteRequest<'_> {
-    /// Sends the request. Returns its result, or the expected result if it has not taken effect yet.
+    /// Sends the request. Returns the result of the change, or its predicted result if the change is not
+    /// applied yet.
     pub(super) async fn send(
         self,
         context: &mut Context,

@@ -426,7 +426,8 @@ impl Excluded {
             .any(|pattern| matches_config(pattern, group, data_id))
     }
 
-    /// Warns about each pattern that matches none of these groups and Data IDs, and so protects nothing from deletion.
+    /// Warns about each `--exclude` pattern that matches none of the given configs, and so protects nothing
+    /// from deletion.
     pub(crate) fn warn_of_unmatched<'a>(&self, names: impl Iterator<Item = &'a (String, String)> + Clone) {
         for pattern in &self.exclude {
             if !names

@@ -115,7 +115,7 @@ pub(crate) enum Winner {
 }
 
 impl Winner {
-    /// The name used in the API.
+    /// Returns the value that the sync API expects.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Winner::Theirs => "theirs",

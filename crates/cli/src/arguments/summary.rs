@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use clap::Command;
 
-/// The groups of the short help, with their commands.
+/// Command groups in the short help: each heading with its commands.
 pub(super) const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Configs and services",
@@ -48,7 +48,7 @@ fn about(command: &Command) -> String {
     command.get_about().map(ToString::to_string).unwrap_or_default()
 }
 
-/// The help that fits on one screen.
+/// Renders the one-screen help for `rnacos -h`.
 pub(super) fn short_help(program: &Command) -> String {
     let mut lines = vec![about(program), String::new(), HEADER.trim_end().to_owned()];
     for (title, names) in GROUPS {
@@ -72,7 +72,7 @@ pub fn commands_markdown() -> String {
             .get_subcommands()
             .map(|below| (format!("{name} {}", below.get_name()), below));
         for (name, command) in own.into_iter().chain(below) {
-            writeln!(table, "| `rnacos {name}` | {} |", about(command)).expect("a string can be written");
+            writeln!(table, "| `rnacos {name}` | {} |", about(command)).expect("writing to a String cannot fail");
         }
     }
     table

@@ -22,9 +22,10 @@ fn help(arguments: &[&str]) -> String {
     }
 }
 
-/// `clap` checks this only with its debug assertions, and this workspace builds its dependencies without them.
+/// `clap` detects duplicate flags only with its debug assertions, and this workspace builds its dependencies
+/// without them.
 #[test]
-fn no_command_has_a_flag_twice() {
+fn no_command_has_duplicate_flags() {
     let mut open = vec![grammar()];
     while let Some(command) = open.pop() {
         let mut seen = std::collections::BTreeSet::new();
@@ -44,12 +45,12 @@ fn no_command_has_a_flag_twice() {
 }
 
 #[test]
-fn the_help_of_dev_offers_no_settings_file() {
+fn dev_help_omits_env_file_flag() {
     assert!(!help(&["dev", "--help"]).contains("--env-file"));
 }
 
 #[test]
-fn recover_takes_settings_before_and_behind_it() {
+fn settings_flags_are_accepted_before_and_after_recover() {
     let behind = invoke(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();
     let accept_loss = RecoverCommand::AcceptLoss { yes: true };
     assert_eq!(
@@ -72,7 +73,7 @@ fn recover_takes_settings_before_and_behind_it() {
 }
 
 #[test]
-fn without_a_command_the_server_runs_or_the_settings_are_printed() {
+fn no_subcommand_runs_server_or_prints_settings() {
     assert_eq!(invoke(&[], &[]).unwrap().action, Action::Serve);
     let invocation = invoke(&["--print-settings", "--http-port", "1"], &[]).unwrap();
     assert_eq!(invocation.action, Action::PrintSettings);
@@ -80,7 +81,7 @@ fn without_a_command_the_server_runs_or_the_settings_are_printed() {
 }
 
 #[test]
-fn cluster_commands_are_read() {
+fn cluster_commands_are_parsed() {
     let env = [("RNACOS_CLUSTER_TOKEN", "hunter22")];
     let parsed = |arguments: &[&str]| match invoke(arguments, &env).unwrap().action {
         Action::Run(Command::Cluster(command)) => command,
@@ -118,7 +119,7 @@ fn cluster_commands_are_read() {
 }
 
 #[test]
-fn lists_have_two_names() {
+fn ls_is_alias_of_list() {
     for command in ["user", "role", "permission"] {
         let [long, short] = ["list", "ls"].map(|list| invoke(&[command, list], &[]).unwrap().action);
         assert_eq!(long, short);
@@ -126,7 +127,7 @@ fn lists_have_two_names() {
 }
 
 #[test]
-fn help_names_every_setting() {
+fn help_lists_every_setting() {
     let help = help(&["--help"]);
     for setting in SETTINGS {
         assert!(
@@ -139,7 +140,7 @@ fn help_names_every_setting() {
 }
 
 #[test]
-fn help_of_a_subcommand_is_about_it() {
+fn subcommand_help_shows_only_relevant_flags() {
     let status = help(&["cluster", "status", "--help"]);
     let at = |part: &str| {
         status
@@ -157,9 +158,9 @@ fn help_of_a_subcommand_is_about_it() {
     assert!(help(&["help", "cluster", "status"]).contains("--at"));
 }
 
-/// An environment variable for commands is not an error in the environment of a server.
+/// The server must not report the environment variables of CLI commands as unknown settings.
 #[test]
-fn the_server_knows_the_variables_of_the_commands() {
+fn server_accepts_cli_environment_variables() {
     fn variables(command: &clap::Command, found: &mut Vec<String>) {
         let names = command.get_arguments().filter_map(Arg::get_env);
         found.extend(names.map(|name| name.to_string_lossy().into_owned()));

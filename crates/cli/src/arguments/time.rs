@@ -39,7 +39,7 @@ fn parse_offset(text: &str) -> Result<SignedDuration, String> {
     let (Ok(hours), Ok(minutes)) = (hours.parse::<i64>(), minutes.parse::<i64>()) else {
         return Err(expected());
     };
-    // The range of RFC 3339.
+    // RFC 3339 limits an offset to 23:59.
     if hours > 23 || minutes > 59 {
         return Err(format!(
             "invalid UTC offset {text}: the maximum is 23 hours and 59 minutes"
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_an_offset() {
+    fn timestamp_requires_utc_offset() {
         for (text, ms) in [
             ("2027-01-01T02:00+08:00", 1_798_740_000_000),
             ("2027-1-1T2:0+8:00", 1_798_740_000_000),
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn days_hours_and_offsets_that_do_not_exist_are_refused() {
+    fn out_of_range_dates_times_and_offsets_are_rejected() {
         for text in [
             "2027-02-30T02:00+08:00",
             "2027-02-29T02:00Z",

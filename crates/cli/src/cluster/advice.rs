@@ -23,8 +23,8 @@ pub(super) fn membership_source_message(base: &StatusReport, is_explained: bool)
     )
 }
 
-/// Explains why there is no leader, if the reports show the cause, and what to do. `base` is the node whose membership
-/// is used. Empty if the nodes could elect a leader.
+/// Explains why there is no leader and what to do, if the status reports show the cause. `base` is the node
+/// whose membership is used. Returns no advice if the nodes can elect a leader.
 pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> Vec<String> {
     let configuration = &base.status.configuration;
     let report_of = |id| {
@@ -91,7 +91,8 @@ fn is_wiped_for_repair(report: &StatusReport) -> bool {
     report.status.suspicion.is_some() && report.status.last == Index(0)
 }
 
-/// Advice for the case that members have discarded their data for a repair and the others are not a majority.
+/// Returns advice for when members have discarded their data for a repair and the remaining members have no
+/// quorum.
 fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<String> {
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let emptied = format_node_ids(
@@ -127,7 +128,8 @@ fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<Strin
     sentences
 }
 
-/// Advice for the case that a follower is in contact with a leader that this command cannot reach. No data is lost.
+/// Returns advice for when a follower is in contact with a leader that this command cannot reach. No data is
+/// lost.
 fn unreachable_leader_advice(follower: &StatusReport, reports: &MemberReports) -> String {
     let id = follower.identity.node_id;
     let missing = reports.iter().filter_map(|(member, report)| {
@@ -146,7 +148,7 @@ fn has_effective_vote(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
-/// Advice for the case that the nodes whose votes count are not a majority.
+/// Returns advice for when there is no quorum without the members that may have lost data.
 fn suspect_members_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow docs/operations/runbooks/machines-rolled-back.md";
     let doubtful = format_node_ids(doubtful.iter().copied());
@@ -215,9 +217,9 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
     sentences
 }
 
-/// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a leader,
-/// and only then is it known to be current. If the missing leader has already been explained (`is_explained`), members
-/// that are only affected by that get no advice.
+/// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a
+/// leader, and only then is it known to be current. If the missing leader has already been explained
+/// (`is_explained`), members with no other problem get no advice.
 pub(super) fn member_advice(
     member: &MemberView,
     report: &Result<StatusReport, StatusError>,
@@ -246,10 +248,10 @@ pub(super) fn member_advice(
     if report.replica_state == Some(ReplicaState::Lagging) {
         let step = match report.space {
             DiskSpaceLevel::Ample => {
-                "see its log for the cause, and check its disk and its network connection to the leader"
+                "check the node's log, its disk and its network connection to the leader"
             }
             DiskSpaceLevel::Low | DiskSpaceLevel::Critical => {
-                "it is low on disk space; free up space on its data volume"
+                "the node is low on disk space; free up space on its data volume"
             }
         };
         return Some(format!(

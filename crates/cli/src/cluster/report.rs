@@ -87,7 +87,7 @@ pub struct MemberView {
     /// Quarantined logs, which a member moved to `aside/` after a suspected data loss: their paths, and the indexes of
     /// their last entries.
     pub quarantined_logs: BTreeMap<String, u64>,
-    /// The member's usage of each limit; empty if it does not report that.
+    /// The member's usage of each limit; empty if the member does not report usage.
     pub shares: Vec<LimitUsage>,
     /// Where the member serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
@@ -171,7 +171,8 @@ async fn lag_warning(
     }
 }
 
-/// If no leader can be elected, explains this and what to do. `None` if there is a leader or the nodes could elect one.
+/// Explains why no leader can be elected, and what to do. Returns `None` if there is a leader or the nodes
+/// can elect one.
 pub(super) async fn lost_majority_advice(
     operator: &ClusterAdminClient,
     first: &StatusReport,
@@ -300,9 +301,9 @@ fn cluster_notices(reports: &MemberReports, members: &[MemberView]) -> Vec<Strin
         .collect()
 }
 
-/// Returns the data divergences reported by the members, deduplicated: one per member, and separately one for a
-/// divergence from a majority. If reports differ, the one that covers the most nodes is used, since a member that has
-/// just started knows less than the others.
+/// Returns the data divergences reported by the members, one per diverged member. A divergence from the
+/// majority supersedes others that involve the same member. Among duplicates, the report that covers the most
+/// nodes wins, since a member that has just started has less information.
 fn divergences(reports: &MemberReports) -> BTreeMap<(NodeId, bool), Divergence> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let mut all = BTreeMap::new();

@@ -21,7 +21,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a status query.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Timeout for one attempt at a change. The called node works on it for up to 10 s.
+/// Timeout for one attempt at a cluster change. The server itself waits for up to 10 s.
 const CHANGE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Overall timeout for finding a leader and retrying a change. Long enough for several elections.
@@ -134,7 +134,7 @@ impl ClusterAdminClient {
                     CallRejectionReason::NotLeader(Some(leader)) => search.follow_redirect(leader),
                     CallRejectionReason::NotLeader(None) => search.record_error(refused.sentence),
                     CallRejectionReason::Unavailable => {
-                        // This case includes changes whose result is unknown to the leader.
+                        // The leader may not know whether the change was applied.
                         maybe_done = true;
                         search.record_error(refused.sentence);
                     }
@@ -159,7 +159,7 @@ impl ClusterAdminClient {
         }
     }
 
-    /// Waits until the leader's status satisfies `is_it`, and returns it.
+    /// Waits until the leader's status satisfies the predicate, and returns that status.
     pub(super) async fn wait_for_leader_status(
         &self,
         what: &str,
@@ -234,7 +234,8 @@ impl LeaderSearch {
         }
     }
 
-    /// The next address. Pauses first, except for the first address and for one reported to be the leader's.
+    /// Returns the next address to try. Sleeps first, unless this is the first attempt or a redirect to the
+    /// leader.
     async fn next(&mut self) -> String {
         if let Some(hint) = self.hint.take()
             && self.hops < REDIRECTS_MAX

@@ -10,7 +10,7 @@ use engine::error::with_causes;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StatusError {
     pub(super) kind: StatusErrorKind,
-    /// The details, for the operator.
+    /// Error details to show to the operator.
     pub(super) sentence: String,
 }
 
@@ -25,7 +25,7 @@ pub(super) enum StatusErrorKind {
     Token,
     /// The TLS connection failed, or only one side requires TLS.
     Tls,
-    /// The two versions are incompatible.
+    /// The node runs an incompatible version.
     Version,
     /// A node of another cluster responds at the address.
     OtherCluster,
@@ -34,7 +34,7 @@ pub(super) enum StatusErrorKind {
 }
 
 impl StatusErrorKind {
-    /// Whether a node responded.
+    /// Whether the node responded but rejected the request.
     pub(super) fn is_rejection(self) -> bool {
         self != StatusErrorKind::Silent
     }

@@ -120,7 +120,7 @@ fn lost_majority_prints_recovery_steps() {
     assert!(text.contains("on node 1, which has the most"), "{text}");
     assert!(text.contains("recover force-single"), "{text}");
     assert!(!text.contains("cluster remove"), "{text}");
-    // The other nodes have continued without this one, so the advice must not turn it into a second cluster.
+    // The other nodes have continued without this node, so the advice must not make it form a second cluster.
     base.left_behind = Some("node 3 has left".to_owned());
     *reports.first_mut().expect("node 1") = (member(1), Ok(base.clone()));
     let text = build_cluster_view(&base, &base, &reports).to_string();

@@ -9,7 +9,7 @@ use crate::{CommandResult, Context, Output};
 /// Configs per request.
 const PAGE_SIZE: usize = 1_000;
 
-/// Lists the configs that differ between the namespaces, or all.
+/// Lists the configs that differ between the namespaces, or all configs if `all` is set.
 pub(super) async fn list(
     mut context: Context,
     namespaces: &[String],
@@ -28,7 +28,7 @@ pub(super) async fn list(
     };
     let mut has_unknown = false;
     for state in states {
-        // Servers before 0.4 neither count nor accept this state.
+        // Servers before 0.4 do not support the comparison state `unknown`.
         if *state == "unknown" && !has_unknown {
             break;
         }

@@ -44,8 +44,8 @@ pub(super) async fn list(mut context: Context, name: &ConfigName) -> CommandResu
         .with_failure_exit_code(is_missing && rows.is_empty()))
 }
 
-/// Waits until every listener has the content, and lists those that do not get it in time. `before` are the listeners
-/// from before the publish; one that has since stopped listening counts as not updated.
+/// Waits until every listener has the new content, and lists the listeners that time out. `before` contains
+/// the listeners from before the publish; any that have since stopped listening count as not updated.
 pub(super) async fn wait(
     mut context: Context,
     key: Key<'_>,

@@ -62,7 +62,8 @@ pub(super) async fn push(
         let attributes = listed
             .as_ref()
             .map(|listed| attributes_from_metadata(&listed.attributes));
-        // An unpacked export uses different file names for configs whose names have a special meaning in a path.
+        // An export renames the files of configs whose names are not valid in a path, so prefer the names in
+        // the metadata.
         let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
         wanted.push(DesiredConfig {
             attributes: attributes.unwrap_or_default(),
@@ -155,7 +156,7 @@ type GroupAndDataId = (String, String);
 struct PullProgress {
     list: MetadataFile,
     spellings: Option<CaseInsensitiveNames>,
-    /// One line for each change, and the counts.
+    /// Report text: one line for each change, followed by the totals.
     report: String,
     written: usize,
     equal: usize,
@@ -173,7 +174,7 @@ impl PullProgress {
             .as_mut()
             .and_then(|it| it.reserve_names(group, data_id))
         {
-            format!("not written: its file name collides with {other} on this file system")
+            format!("config not written: its file name collides with {other} on this file system")
         } else {
             return true;
         };

@@ -55,7 +55,8 @@ enum EditPublishOutcome {
     Overlaps(String),
 }
 
-/// Publishes `text`, which was edited from the version `there`. Changes published by others in the meantime are merged.
+/// Publishes the edited `text`, whose base version is `there`. Merges any changes that other users have
+/// published since.
 async fn publish(
     context: &mut Context,
     name: &ConfigName,
@@ -103,7 +104,7 @@ async fn publish(
     }
 }
 
-/// Publishes `text` if `there` is still the version on the server.
+/// Publishes `text` if the server still has the base version (`there`).
 async fn publish_if_unchanged(
     context: &mut Context,
     name: &ConfigName,

@@ -68,7 +68,7 @@ impl DesiredConfig {
     }
 }
 
-/// Options for the changes.
+/// Options for planning and publishing a set of config changes.
 #[derive(Clone, Copy)]
 pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
@@ -82,7 +82,7 @@ pub(crate) struct PlanOptions<'a> {
 struct ChangedConfig {
     desired: DesiredConfig,
     there: ListedConfig,
-    /// Describes the change if it is not in the content or is invisible.
+    /// Describes a change that only affects attributes or invisible characters.
     note: String,
 }
 
@@ -185,7 +185,7 @@ impl PublishPlan {
         let note = if has_text {
             differences.join(", ")
         } else if is_encrypted && !has_own_key {
-            "encrypted by a client; clients will decrypt the new content with the old key".to_owned()
+            "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {
             let invisible = desired.invisible_difference(there.md5);
             invisible.unwrap_or_default().to_owned()
@@ -368,7 +368,8 @@ async fn execute_plan(
 ) -> CommandResult {
     let (all, mut counts) = (plan.write_count(), plan.format_counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
-    // Servers accept configs in a nonexistent namespace, but then no list shows them.
+    // Servers accept configs in a nonexistent namespace, but then the configs appear under no listed
+    // namespace.
     let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
@@ -396,7 +397,7 @@ async fn execute_plan(
     let done = |context: &Context, released: &ReleaseResult| {
         summary(context, format!("{shown}{counts}"), released, route).with_failure_exit_code(is_partial)
     };
-    // Validate with the server first, unless the real run would be rejected just as early.
+    // Validate with a server-side dry run first, unless the actual publish would be rejected equally early.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
             .release(&mut context, namespace, how.message, &route.dry_run())
@@ -456,7 +457,7 @@ async fn prepare_publish(
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently"));
-    // Read again, because the other attributes must be sent too, and others may have changed them.
+    // Read the config again: the request must include all attributes, and another user may have changed them.
     let known = match planned {
         None => None,
         Some(planned) => {

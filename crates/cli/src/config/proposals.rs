@@ -106,8 +106,8 @@ pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> Com
     Ok(Output::success(context.json, format!("approved proposal {id}")))
 }
 
-/// Publishes the given revision of a proposal. If none is given, publishes the current revision only if a user has seen
-/// it.
+/// Publishes the given revision of a proposal. Without a revision, publishes the current one only if a user
+/// has reviewed it.
 pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
     let revision = match revision {
         Some(revision) => {

@@ -9,7 +9,7 @@ use crate::Failure;
 use domain::model::Md5;
 use engine::settings::CONTENT_BYTES_MAX;
 
-/// Maximum size of a file. Servers accept no larger configs.
+/// Maximum file size, equal to the largest config that a server accepts.
 const FILE_BYTES_MAX: u64 = CONTENT_BYTES_MAX;
 
 /// File content in the form in which it will be published.
@@ -22,7 +22,8 @@ pub(crate) struct TextFile {
     pub(super) converted: &'static str,
 }
 
-/// Reads a text file, or standard input for `-`. Supports UTF-8 with or without a byte order mark, and UTF-16 with one.
+/// Reads a text file, or standard input for `-`. Supports UTF-8 with or without a byte order mark, and UTF-16
+/// with a byte order mark.
 pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     let mut bytes = Vec::new();
     let read = if path.as_os_str() == "-" {

@@ -38,7 +38,7 @@ pub(super) struct Tree {
     pub(super) configs: Vec<ConfigFile>,
     /// One message for each misplaced file, and for each entry that is not a regular file.
     pub(super) misplaced: BTreeSet<String>,
-    /// The subset of `misplaced` that is about broken symlinks.
+    /// The messages in `misplaced` that report broken symlinks.
     pub(super) broken_links: Vec<String>,
 }
 

@@ -1,5 +1,5 @@
-//! `rnacos config undo`: reverts a release. An rnacos server plans the revert itself. For its older history and for
-//! Nacos, the command finds the changes by their message.
+//! `rnacos config undo`: reverts a release. An rnacos server plans the revert itself. For Nacos, and for
+//! history written by older rnacos versions, the command finds the changes by their message.
 
 use std::collections::BTreeSet;
 

@@ -190,7 +190,7 @@ pub(super) async fn rollback(
 /// The stable version before the latest change. For a deleted config, that is its last content.
 async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
     let history = context.client.history(key(name)).await?;
-    // A change that created the config replaced nothing, so the deletion before it has the previous version.
+    // A change that created the config has no previous content; the preceding deletion has it.
     for change in history.iter().filter(|change| !change.is_variant).take(2) {
         if let Some(version) = context.client.content_before_change(key(name), change).await? {
             return Ok(version);
@@ -317,7 +317,8 @@ async fn try_put(
     Ok(release::output(context, done, &released))
 }
 
-/// Checks `--if-md5` in the cases in which the server does not: it would create a missing config, and accept a proposal.
+/// Checks `--if-md5` on the client, because the server skips the check for a missing config and for a
+/// proposal.
 fn check_md5(
     name: &ConfigName,
     new: &NewContent<'_>,

@@ -20,7 +20,8 @@ pub(super) struct Accounts {
 }
 
 impl Accounts {
-    /// Reads the lists. An unreadable list is treated as empty; the attempt to add to it reports the error.
+    /// Reads the users, roles and permissions of the target. A list that cannot be read is treated as empty;
+    /// the later write reports the error.
     pub(super) async fn read(client: &mut Client, about: ServerInfo) -> Accounts {
         Accounts {
             users: client.access_list(AccessList::Users).await.unwrap_or_default(),
@@ -48,7 +49,8 @@ impl Accounts {
         if self.roles.iter().any(is_it) {
             return Ok(Outcome::Equal.into());
         }
-        // If Nacos lists its users at all, the list contains at least the caller.
+        // An empty list means that Nacos did not return its users, because the list always includes the
+        // caller.
         if !self.users.is_empty() && !self.has_user(&it.user) {
             let why = "the user does not exist in the target; create the user, then export again";
             return Ok(ItemImportResult::new(Outcome::Refused, why));

@@ -102,7 +102,8 @@ impl RegisteredInstances {
         Ok(())
     }
 
-    /// Reports and removes the instances that the registry lists as written.
+    /// Polls the target registry. Each instance that it lists with the exported values is reported and
+    /// removed from the pending list.
     async fn wait_until_listed(
         &mut self,
         client: &mut Client,

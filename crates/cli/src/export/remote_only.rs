@@ -1,4 +1,5 @@
-//! Finds items that only the other registry has. Applications that switch back to it would see them again.
+//! Finds items that exist only in the target registry of an export. Applications that switch back to that
+//! registry would see these items again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -201,7 +202,7 @@ impl RemoteOnlyScan<'_> {
     }
 }
 
-/// Why this cluster does not have an item of the other registry.
+/// Why an item of the target registry does not exist in this cluster.
 enum DeletionStatus {
     /// As far as is known, the item never existed locally.
     None,

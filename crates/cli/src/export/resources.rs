@@ -10,7 +10,7 @@ use domain::ai::resource::{Kind, State};
 use domain::ai::version;
 use migration::report::{ItemImportResult, Outcome};
 
-/// Writes a version, unless this is a dry run.
+/// Exports one version of a prompt or skill. Writes nothing in a dry run.
 pub(super) async fn put(
     client: &mut Client,
     it: &ExportedAiVersion,
@@ -133,7 +133,8 @@ async fn set_state(client: &mut Client, it: &ExportedAiVersion, there: State) ->
     Ok(())
 }
 
-/// Sets the labels of a version. The API replaces all labels, so those of the other versions are sent too.
+/// Sets the labels of a version. The API replaces all labels, so the labels of the other versions are sent
+/// too.
 async fn set_labels(
     client: &mut Client,
     it: &ExportedAiVersion,

@@ -92,7 +92,7 @@ impl Target {
             && match client.resource_names(resource::Kind::Prompt, "").await {
                 Ok(names) => names.is_some(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-                // The first write attempt reports the error.
+                // Assume that the target supports prompts and skills; the first write reports any error.
                 Err(_) => true,
             };
         Ok(Target {
@@ -179,7 +179,8 @@ impl Target {
                 Err(Failure::NotDone(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(ItemImportResult::new(Outcome::Refused, error.to_string()))),
-            // If the registry has lost all its data, this must not be reported as a success.
+            // If the target has lost all its data, its missing items must not count as newer changes, or the
+            // export would report success.
             Ok(outcome) => Ok(Some(ItemImportResult {
                 is_newer: outcome.is_newer && !self.base.is_emptied,
                 ..outcome
@@ -212,8 +213,8 @@ impl Target {
         let differs =
             there.map(|there| there.name != it.name || (is_nacos && there.description != it.description));
         let what = match there {
-            Some(there) if there.name != it.name => format!("has the name {} in the target", there.name),
-            _ => "has a different description in the target".to_owned(),
+            Some(there) if there.name != it.name => format!("the namespace is named {} in the target", there.name),
+            _ => "the namespace has a different description in the target".to_owned(),
         };
         let done = match decide_outcome(differs, overwrites && is_nacos, &what) {
             Ok(done) => done,
@@ -378,7 +379,7 @@ impl Target {
             .as_ref()
             .filter(|there| !there.is_default() || has_same_settings(there, it));
         let differs = set.map(|there| !has_same_settings(there, it));
-        let done = match decide_outcome(differs, overwrites, "has different settings in the target") {
+        let done = match decide_outcome(differs, overwrites, "the service has different settings in the target") {
             Ok(done) => done,
             Err(outcome) => {
                 // Nacos does not return the settings of clusters without instances, so they may differ.
@@ -432,15 +433,16 @@ impl Target {
     }
 }
 
-/// Returns the MD5 of a remote config. An encrypted config has two, so one that is in `known` is preferred.
+/// Returns the MD5 of a remote config. An encrypted config has a plaintext MD5 and a ciphertext MD5; the one
+/// in `known` is preferred.
 pub(super) fn remote_config_md5(there: &client::Config, known: impl IntoIterator<Item = Md5>) -> Md5 {
     let plain = Md5::of(there.content.as_bytes());
     let mut known = known.into_iter();
     known.find(|md5| there.has_md5(&md5.to_string())).unwrap_or(plain)
 }
 
-/// Whether the remote config has the same content. If the registry decrypts configs, only the MD5 reflects the
-/// ciphertext.
+/// Whether the remote config has the same content. A registry that decrypts configs returns plaintext, so the
+/// ciphertext can only be compared by MD5.
 fn has_same_content(there: &client::Config, it: &Config) -> bool {
     there.has_md5(&Md5::of(it.content.as_bytes()).to_string())
 }

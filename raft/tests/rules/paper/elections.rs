@@ -21,8 +21,8 @@ fn leader_steps_down_on_higher_term() {
     );
 }
 
-/// Paper §5.1: requests from an older term are rejected, and the response carries the current term (R7: otherwise a
-/// node with a higher term could never rejoin a leader with a lower one).
+/// Paper §5.1: requests from an older term are rejected, and the response carries the current term. Otherwise
+/// a node with a higher term could never rejoin a leader with a lower term (see `Bug::R7`).
 #[test]
 fn stale_leader_receives_current_term() {
     let mut node = NodeUnderTest::new();
@@ -68,7 +68,7 @@ fn election_timeouts_are_randomized() {
     assert!(seen.len() >= 6, "only {seen:?}");
 }
 
-/// R1: a candidate sends vote requests, and counts its own vote, only after that vote is durable.
+/// A candidate sends vote requests, and counts its own vote, only after that vote is durable. See `Bug::R1`.
 #[test]
 fn vote_requests_wait_for_durable_self_vote() {
     let mut node = NodeUnderTest::new();
@@ -134,7 +134,7 @@ fn candidate_with_slow_disk_does_not_restart_election() {
     );
 }
 
-/// R1: a vote response is sent only after the write that contains the vote is durable.
+/// A vote response is sent only after the write that contains the vote is durable. See `Bug::R1`.
 #[test]
 fn vote_is_sent_only_after_sync() {
     let mut node = NodeUnderTest::new();
@@ -278,7 +278,7 @@ fn leader_without_quorum_steps_down() {
     assert_eq!(node.status().term, Term(1));
 }
 
-/// R47: a node without a membership neither campaigns nor votes.
+/// A node without a membership neither campaigns nor votes.
 #[test]
 fn empty_node_neither_campaigns_nor_votes() {
     let mut cluster = Cluster::new(&[1], small_config());

@@ -1,4 +1,4 @@
-//! Hazards of real disks, restarts and limits, numbered as in the design.
+//! Tests of failure modes caused by real disks, restarts and resource limits.
 
 use super::*;
 use raft::{
@@ -12,8 +12,8 @@ fn heartbeat_reply(round: u64) -> Body {
     })
 }
 
-/// R13: a write completion for an entry that has since been overwritten is ignored, even if the log contains an entry
-/// with the same index and term again.
+/// A write completion for an entry that has since been overwritten is ignored, even if the log contains an
+/// entry with the same index and term again. See `Bug::R13`.
 #[test]
 fn late_completion_does_not_confirm_overwritten_entry() {
     let mut node = NodeUnderTest::new();
@@ -32,7 +32,8 @@ fn late_completion_does_not_confirm_overwritten_entry() {
     assert_eq!(node.status().durable, Index(3));
 }
 
-/// R30: a wiped node returns with the same ID. None of its messages count as messages from the member.
+/// A wiped node returns with the same ID. None of its messages count as messages from the member. See
+/// `Bug::R30`.
 #[test]
 fn other_incarnation_does_not_count_as_member() {
     let mut node = NodeUnderTest::new_leader();
@@ -60,9 +61,9 @@ fn other_incarnation_does_not_count_as_member() {
     );
 }
 
-/// R30, the converse: a voter that has missed the removal and re-addition of a node knows only its earlier incarnation.
-/// It must still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
-/// elected: one would be rejected as unknown, the other for its shorter log.
+/// A voter that has missed the removal and re-addition of a node knows only its earlier incarnation. It must
+/// still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
+/// elected: one would be rejected as unknown, the other for its shorter log. See `Bug::R30`.
 #[test]
 fn candidate_of_other_incarnation_is_judged_by_log() {
     let mut node = NodeUnderTest::new();
@@ -89,8 +90,8 @@ fn candidate_of_other_incarnation_is_judged_by_log() {
     assert_eq!(vote_results(&node.take_sent()), [(2, false), (2, true)]);
 }
 
-/// R23: the leader queries the snapshot progress of a member with a full disk after a delay, not after each rejection.
-/// Otherwise the two would exchange messages in a tight loop.
+/// The leader queries the snapshot progress of a member with a full disk after a delay, not after each
+/// rejection. Otherwise the two would exchange messages in a tight loop.
 #[test]
 fn member_with_full_disk_is_not_flooded_with_queries() {
     let mut node = NodeUnderTest::new_leader();
@@ -123,7 +124,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
     assert_eq!(questions(&mut node), 1);
 }
 
-/// R40: a correct leader never sends terms that decrease along the log, in any part of a message.
+/// A correct leader never sends terms that decrease along the log, in any part of a message.
 #[test]
 fn decreasing_terms_are_ignored() {
     let mut node = NodeUnderTest::new();
@@ -160,7 +161,8 @@ fn decreasing_terms_are_ignored() {
     assert_eq!(node.status().last, Index(9));
 }
 
-/// R40: an inconsistent membership could be neither stored nor forwarded.
+/// A snapshot with an inconsistent membership is ignored, because the membership could be neither stored nor
+/// forwarded.
 #[test]
 fn snapshot_with_invalid_membership_is_ignored() {
     let mut unknown_voter = cluster::voters(&[1, 2, 3]);
@@ -203,7 +205,7 @@ fn snapshot_with_invalid_membership_is_ignored() {
     }
 }
 
-/// R40: an entry that is already in the log is not validated again, unless it follows a conflicting entry.
+/// An entry that is already in the log is not validated again, unless it follows a conflicting entry.
 #[test]
 fn entries_after_conflict_are_validated() {
     let mut node = NodeUnderTest::new();
@@ -259,9 +261,9 @@ fn replies_from_before_restart_are_ignored() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Log rule 5: a suspect member (one with possible data loss) does not count towards a quorum, and its match index is
-/// reset. It is cleared only when it has the entry that was the leader's last when the leader learned of the suspicion
-/// (R43).
+/// A suspect member (one with possible data loss) does not count towards a quorum, and its match index is
+/// reset. It counts again only after catching up to the leader's last index at the time the loss was reported
+/// (see `Bug::R43`).
 #[test]
 fn suspect_member_counts_toward_quorum_only_after_catch_up() {
     let mut node = NodeUnderTest::new_leader();
@@ -310,7 +312,8 @@ fn suspect_member_counts_toward_quorum_only_after_catch_up() {
     );
 }
 
-/// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (R51).
+/// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (see
+/// `Bug::R51`).
 #[test]
 fn suspect_member_neither_votes_nor_campaigns() {
     let mut node = NodeUnderTest::new();
@@ -376,7 +379,7 @@ fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     );
 }
 
-/// R16: after a restart, applying resumes at the state machine's applied index.
+/// After a restart, applying resumes at the state machine's applied index. See `Bug::R16`.
 #[test]
 fn applying_resumes_at_applied_index() {
     let mut cluster = Cluster::new(&[1], small_config());
@@ -398,8 +401,8 @@ fn applying_resumes_at_applied_index() {
     assert_eq!(state, [2, 3]);
 }
 
-/// R39, R19: proposals over a size or count limit are rejected immediately and definitely. An empty pipeline accepts an
-/// entry of the maximum size.
+/// Proposals over a size or count limit are rejected immediately and definitively. An empty pipeline accepts
+/// an entry of the maximum size.
 #[test]
 fn proposals_over_limits_are_rejected_immediately() {
     let mut node = NodeUnderTest::new_leader();
@@ -428,8 +431,8 @@ fn proposals_over_limits_are_rejected_immediately() {
     assert!(propose(&mut node, 512).contains("is "));
 }
 
-/// R18: a proposal forwarded to a non-leader is definitely rejected, and the rejection is reported on the proposing
-/// node.
+/// A proposal forwarded to a non-leader is definitively rejected, and the rejection is reported on the
+/// proposing node.
 #[test]
 fn proposal_forwarded_to_non_leader_is_rejected() {
     let mut node = NodeUnderTest::new();
@@ -452,7 +455,7 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
     );
 }
 
-/// R40: implausible terms are ignored.
+/// Messages with a term so large that it could overflow are ignored.
 #[test]
 fn implausible_terms_are_ignored() {
     let mut node = NodeUnderTest::new_leader();
@@ -465,7 +468,7 @@ fn implausible_terms_are_ignored() {
     );
 }
 
-/// R23: unless a quorum has free space, only essential entries are appended. A follower with critically low space
+/// Unless a quorum has free space, only essential entries are appended. A follower with critically low space
 /// accepts no entries.
 #[test]
 fn proposals_are_rejected_when_quorum_is_low_on_space() {
@@ -516,9 +519,9 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     );
 }
 
-/// Settings whose windows are too small for an entry of the maximum size are rejected.
+/// Settings whose in-flight limits are too small for an entry of the maximum size are rejected.
 #[test]
-fn windows_must_fit_two_largest_entries() {
+fn byte_limits_must_fit_two_maximum_size_entries() {
     let mut config = Config {
         entry_bytes_max: 1 << 20,
         inflight_bytes_max: 1 << 20,
@@ -534,8 +537,9 @@ fn windows_must_fit_two_largest_entries() {
     assert!(Raft::new(config, identity, raft::RecoveredState::default(), 1).is_ok());
 }
 
-/// If a quorum responds to heartbeats but its disks accept no writes, the leader stays in office but never commits its
-/// no-op, so it cannot return a read index (R4). Reads must then fail in time instead of filling up the queue.
+/// If a quorum responds to heartbeats but its disks accept no writes, the leader keeps its role but never
+/// commits its no-op, so it cannot return a read index (see `Bug::R4`). Reads must then fail in time instead
+/// of filling up the queue.
 #[test]
 fn reads_fail_when_no_op_cannot_commit() {
     let mut node = NodeUnderTest::new();
@@ -567,8 +571,9 @@ fn reads_fail_when_no_op_cannot_commit() {
     assert_eq!(reported.1, [(3, vec![ReadId(8)], refused)]);
 }
 
-/// R15: a snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not reset to
-/// it, and the response to the leader's next chunk reports no progress, so that the transfer restarts.
+/// A snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not
+/// reset to it, and the response to the leader's next chunk reports no progress, so that the transfer
+/// restarts. See `Bug::R15`.
 #[test]
 fn corrupt_snapshot_is_transferred_again() {
     let mut node = NodeUnderTest::new();

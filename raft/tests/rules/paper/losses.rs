@@ -39,7 +39,7 @@ fn conflict_with_committed_entry_is_reported() {
         (node.status().last, node.status().committed),
         (Index(2), Index(2))
     );
-    // Below the log base, only the order of terms reveals a conflict.
+    // Before the compaction point, only the order of terms reveals a conflict.
     let mut node = node_with_two_committed_entries();
     node.cluster.step(OWN_ID, Input::Compact(Index(2)));
     assert_eq!(node.status().base, Index(2));
@@ -102,10 +102,11 @@ fn three_node_cluster_with_four_entries() -> Cluster {
     cluster
 }
 
-/// R53: the leader has not changed, but must not rely on the follower's earlier acknowledgements. The follower declares
-/// itself suspect, is refilled, and counts again.
+/// The leader has not changed, but must not rely on the follower's earlier acknowledgements. The follower
+/// reports possible data loss, receives the missing entries, and counts towards quorums again. See
+/// `Bug::R53`.
 #[test]
-fn log_truncated_during_restart_is_refilled() {
+fn entries_lost_during_restart_are_replicated_again() {
     let mut cluster = three_node_cluster_with_four_entries();
     restart_with_truncated_log(&mut cluster, 3, 3);
     let mut was_suspect = false;
@@ -128,7 +129,7 @@ fn log_truncated_during_restart_is_refilled() {
     assert_eq!((leader.last, leader.committed), (Index(5), Index(5)));
 }
 
-/// R53: an entry acknowledged before a restart does not count until it is acknowledged again.
+/// An entry acknowledged before a restart does not count until it is acknowledged again. See `Bug::R53`.
 #[test]
 fn match_index_is_reconfirmed_after_each_restart() {
     let mut node = NodeUnderTest::new_leader();
@@ -168,7 +169,7 @@ fn match_index_is_reconfirmed_after_each_restart() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// R53: a follower detects that it has lost acknowledged entries, regardless of message order.
+/// A follower detects that it has lost acknowledged entries, regardless of message order. See `Bug::R53`.
 #[test]
 fn follower_missing_acknowledged_entry_becomes_suspect() {
     let heartbeat = |incarnation: u64, entry: EntryId| {
@@ -201,8 +202,9 @@ fn follower_missing_acknowledged_entry_becomes_suspect() {
     }
 }
 
-/// R30: boot numbers (restart counters) are reset in each incarnation. This node learns from a snapshot that a member
-/// was replaced, and accepts messages from the new member although the old one had a higher boot number.
+/// Boot numbers (restart counters) are reset in each incarnation. This node learns from a snapshot that a
+/// member was replaced, and accepts messages from the new member although the old one had a higher boot
+/// number. See `Bug::R30`.
 #[test]
 fn boot_number_of_replaced_member_is_reset() {
     let mut node = NodeUnderTest::new();
@@ -247,8 +249,8 @@ fn boot_number_of_replaced_member_is_reset() {
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
-/// R32: a data directory that was replaced by an older copy may end with an entry that was never committed. So the node
-/// cannot rely on the leader's view of its log.
+/// A data directory that was replaced by an older copy may end with an entry that was never committed. So the
+/// node cannot rely on the leader's view of its log.
 #[test]
 fn suspect_node_ignores_commit_index_in_heartbeats() {
     let mut node = NodeUnderTest::new();

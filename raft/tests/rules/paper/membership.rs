@@ -21,7 +21,7 @@ fn take_rejection(node: &mut NodeUnderTest) -> Option<String> {
         .find_map(|line| line.split_once("refused: ").map(|parts| parts.1.to_owned()))
 }
 
-/// R4: no change before the no-op of the term is committed.
+/// No change before the no-op of the term is committed. See `Bug::R4`.
 #[test]
 fn change_is_rejected_before_no_op_commits() {
     let mut node = NodeUnderTest::new();
@@ -34,7 +34,7 @@ fn change_is_rejected_before_no_op_commits() {
     );
 }
 
-/// R5: one change at a time. A change is complete when its last configuration is committed.
+/// One change at a time. A change is complete when its last configuration is committed. See `Bug::R5`.
 #[test]
 fn changes_do_not_overlap() {
     let mut node = NodeUnderTest::new_leader();
@@ -61,8 +61,8 @@ fn changes_do_not_overlap() {
     assert_eq!(take_rejection(&mut node), None);
 }
 
-/// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its entry
-/// is truncated (R5).
+/// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if
+/// its entry is truncated (see `Bug::R5`).
 #[test]
 fn membership_is_rolled_back_on_truncation() {
     let mut node = NodeUnderTest::new();
@@ -168,8 +168,8 @@ fn slow_learner_is_not_promoted() {
     );
 }
 
-/// R6: a learner must be able to vote for a candidate that counts it as a voter, because the learner's log may not
-/// contain its promotion yet.
+/// A learner must be able to vote for a candidate that counts it as a voter, because the learner's log may
+/// not contain its promotion yet. See `Bug::R6`.
 #[test]
 fn learner_votes_when_candidate_counts_it_as_voter() {
     let mut cluster = Cluster::new(&[2, 3], small_config());

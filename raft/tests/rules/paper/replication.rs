@@ -87,7 +87,7 @@ fn conflicting_entries_are_replaced() {
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
 }
 
-/// R12: a delayed or duplicated append removes no entries.
+/// A delayed or duplicated append removes no entries. See `Bug::R12`.
 #[test]
 fn stale_append_does_not_truncate() {
     let mut node = NodeUnderTest::new();
@@ -99,9 +99,10 @@ fn stale_append_does_not_truncate() {
     assert_eq!(node.take_sent(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
 }
 
-/// R12: an append from before a compaction has no effect, and triggers no request for compacted entries.
+/// An append from before a compaction has no effect, and triggers no request for compacted entries. See
+/// `Bug::R12`.
 #[test]
-fn append_before_log_base_is_harmless() {
+fn append_before_compaction_point_is_harmless() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 4));
     node.cluster.step(OWN_ID, Input::Compact(Index(3)));
@@ -113,7 +114,7 @@ fn append_before_log_base_is_harmless() {
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
-/// R2: an append is acknowledged only after the write that contains it is synced.
+/// An append is acknowledged only after the write that contains it is synced. See `Bug::R2`.
 #[test]
 fn follower_acks_only_after_sync() {
     let mut node = NodeUnderTest::new();
@@ -138,8 +139,8 @@ fn follower_acks_only_after_sync() {
     assert_eq!(node.status().applied, Index(3));
 }
 
-/// Thesis §10.2.1, R2: the leader replicates in parallel with its own disk write, and counts itself only after its
-/// sync.
+/// Thesis §10.2.1: the leader replicates in parallel with its own disk write, and counts itself only after
+/// its sync. See `Bug::R2`.
 #[test]
 fn leader_counts_itself_only_after_sync() {
     let mut node = NodeUnderTest::new_leader();
@@ -175,8 +176,8 @@ fn followers_commit_without_leader_sync() {
     assert_eq!(node.status().applied, Index(2));
 }
 
-/// Paper §5.4.2, figure 8, R3: an entry of an older term is not committed by counting replicas, but only by committing
-/// a later entry of the current term.
+/// Paper §5.4.2, figure 8: an entry of an older term is not committed by counting replicas, but only by
+/// committing a later entry of the current term. See `Bug::R3`.
 #[test]
 fn older_terms_commit_only_with_current_term_entry() {
     let mut node = NodeUnderTest::new();
@@ -196,7 +197,8 @@ fn older_terms_commit_only_with_current_term_entry() {
     assert_eq!(node.status().committed, Index(3));
 }
 
-/// Thesis §10.2.2: appends are pipelined up to the window size (R14: the window reopens).
+/// Thesis §10.2.2: appends are pipelined up to the window size, and resume when the window has space again
+/// (see `Bug::R14`).
 #[test]
 fn appends_are_pipelined_within_window() {
     let mut node = NodeUnderTest::new_leader();
@@ -224,7 +226,8 @@ fn appends_are_pipelined_within_window() {
     );
 }
 
-/// R14: the last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss.
+/// The last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss. See
+/// `Bug::R14`.
 #[test]
 fn lost_append_is_detected_by_next_heartbeat() {
     let mut node = NodeUnderTest::new_leader();
@@ -256,7 +259,8 @@ fn lost_append_is_detected_by_next_heartbeat() {
     assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
 }
 
-/// Design: the leader announces a new commit index immediately, in a separate message if there is nothing else to send.
+/// The leader announces a new commit index immediately, in a separate message if there is nothing else to
+/// send.
 #[test]
 fn commit_index_is_announced_immediately() {
     let mut node = NodeUnderTest::new_leader();
@@ -270,8 +274,8 @@ fn commit_index_is_announced_immediately() {
     );
 }
 
-/// Design: a follower does not respond to a commit announcement. It does respond to a retransmitted append, because the
-/// leader is then missing the acknowledgement.
+/// A follower does not respond to a commit announcement. It does respond to a retransmitted append, because
+/// the leader is then missing the acknowledgement.
 #[test]
 fn commit_announcement_is_not_acknowledged() {
     let mut node = NodeUnderTest::new();
@@ -283,8 +287,8 @@ fn commit_announcement_is_not_acknowledged() {
     assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
 }
 
-/// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a heartbeat round that started after the read
-/// arrived.
+/// Thesis §6.4: a read waits for the no-op of the term, and for a heartbeat round that started after the read
+/// arrived (see `Bug::R4`, `Bug::R9`).
 #[test]
 fn read_waits_for_no_op_and_later_heartbeat_round() {
     let mut node = NodeUnderTest::new();

@@ -12,8 +12,9 @@ fn force_compaction(cluster: &mut Cluster, index: u64) {
     assert_eq!(cluster.node(1).raft.status().base, Index(index));
 }
 
-/// R15: writes and compactions continue while a snapshot is being created. The log must not be compacted beyond the
-/// snapshot. Otherwise this snapshot, and every later one, would be outdated on completion.
+/// Writes and compactions continue while a snapshot is being created. The log must not be compacted beyond
+/// the snapshot. Otherwise this snapshot, and every later one, would be outdated on completion. See
+/// `Bug::R15`.
 #[test]
 fn compaction_waits_for_pending_snapshot() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
@@ -45,8 +46,8 @@ fn compaction_waits_for_pending_snapshot() {
     assert_eq!(cluster.node(1).raft.status().base, Index(7));
 }
 
-/// R15: the log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
-/// finally the leader is notified.
+/// The log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
+/// finally the leader is notified. See `Bug::R15`.
 #[test]
 fn snapshot_install_steps_are_ordered() {
     let mut node = NodeUnderTest::new();

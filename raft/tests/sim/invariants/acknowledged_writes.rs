@@ -1,5 +1,5 @@
-//! At the end, every member has every acknowledged write, and all members are equal (design, "The simulator": the phase
-//! without faults).
+//! After the fault-free final phase, every member has every acknowledged write, and all members have the same
+//! state.
 
 use raft::Index;
 

@@ -1,4 +1,4 @@
-//! A node increments its term only if a majority would vote for it, or the leader requested it (thesis §9.6, R34). So a
+//! A node increments its term only if a majority would vote for it, or the leader requested it (thesis §9.6). So a
 //! node that cannot send or cannot receive messages cannot inflate terms and depose a leader.
 
 use raft::{Configuration, Term};

@@ -1,5 +1,4 @@
-//! A rejection is definite (design, R19: "overload definite and bounded"): an operation that was rejected and not
-//! retried never takes effect.
+//! A rejection is definitive: an operation that was rejected and not retried never takes effect.
 
 use super::{CheckResult, Violation, WordMap};
 
@@ -9,7 +8,7 @@ pub(crate) struct DefiniteRejections {
 }
 
 impl DefiniteRejections {
-    /// Records that the client received a definite rejection of the operation.
+    /// Records that the client received a definitive rejection of the operation.
     pub(crate) fn record_rejection(&mut self, stamp: u64, took_effect: bool) -> CheckResult {
         self.refused.insert(stamp, ());
         if took_effect {

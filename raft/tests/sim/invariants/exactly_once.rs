@@ -1,5 +1,5 @@
-//! An operation takes effect at most once, however often it was sent (R16, R17), and an acknowledged operation has
-//! taken effect (R48; thesis §6.3).
+//! An operation takes effect at most once, however often it was sent (see `Bug::R16`), and an acknowledged
+//! operation has taken effect (thesis §6.3).
 
 use raft::Index;
 
@@ -13,8 +13,8 @@ pub(crate) struct ExactlyOnce {
 }
 
 impl ExactlyOnce {
-    /// Records the outcome of the first application of an index. [`super::state_machine_safety`] ensures that later
-    /// ones are identical.
+    /// Records the outcome when an entry is first applied on any node. [`super::state_machine_safety`]
+    /// ensures that the other nodes get the same outcome.
     pub(crate) fn record_applied_outcome(&mut self, index: Index, outcome: ApplyOutcome) -> CheckResult {
         let ApplyOutcome::Written { op, stamp, .. } = outcome else {
             return Ok(());

@@ -1,5 +1,6 @@
-//! A node suspects data loss only if its disk was corrupted (R44). A legal truncation, a crash between syncing the log
-//! and recording the fsync position, or a torn write must not make a healthy majority unavailable.
+//! A node suspects data loss only if its disk was corrupted (see `Bug::R44`). A legal truncation, a crash
+//! between syncing the log and recording the fsync position, or a torn write must not make a healthy majority
+//! unavailable.
 
 use raft::NodeId;
 

@@ -1,5 +1,5 @@
-//! Cursors never decrease (Raft paper, figure 2: "increases monotonically"), and a node applies only entries that are
-//! durable on its own disk (design, R46: applied ≤ min(commit, own durable)).
+//! Terms, write tokens and commit indices never decrease (Raft paper, figure 2: "increases monotonically"),
+//! and a node applies only committed entries that are durable on its own disk (see `Bug::R46`).
 
 use raft::{Entry, Index, Term, Token};
 
@@ -15,7 +15,7 @@ pub(crate) struct Cursors {
 }
 
 impl Cursors {
-    /// Creates the cursors at startup, with the term recovered from disk.
+    /// Initializes the tracked values at startup, with the term recovered from disk.
     pub(crate) fn at_startup(term: Term) -> Cursors {
         Cursors {
             term,

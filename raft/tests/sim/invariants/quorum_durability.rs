@@ -1,13 +1,13 @@
-//! A committed entry is durable on a majority of non-suspect voters (R2; Raft paper §5.4; thesis §10.2.1: the leader
-//! counts itself only after its own sync).
+//! A committed entry is durable on a majority of non-suspect voters (Raft paper §5.4; thesis §10.2.1: the
+//! leader counts itself only after its own sync; see `Bug::R2`).
 
 use raft::{Configuration, EntryId};
 
 use super::log_matching::LogMatching;
 use super::{CheckResult, MemberRegistry, Violation};
 
-/// Checks an entry that a leader is the first to emit for applying. `configurations` are its current and previous
-/// memberships, one of which was in effect at the time of the commit.
+/// Checks that an entry newly committed by a leader is durable on a quorum. `configurations` are its current
+/// and previous memberships, one of which was in effect at the time of the commit.
 pub(crate) fn check<'a>(
     roll: &MemberRegistry,
     logs: &LogMatching,

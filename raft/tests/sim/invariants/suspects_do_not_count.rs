@@ -1,6 +1,6 @@
-//! A suspect node (one that may have lost acknowledged entries) never votes, campaigns or leads, and declares this
-//! state in every message (design, rule 5; R43, R51). A leader is elected only by non-suspect members of the correct
-//! incarnation (R30).
+//! A suspect node (one that may have lost acknowledged entries) never votes, campaigns or leads, and declares
+//! this state in every message (see `Bug::R43`, `Bug::R51`). A leader is elected only by non-suspect members
+//! of the correct incarnation (see `Bug::R30`).
 
 use raft::{Body, Configuration, Index, Message, NodeId, Term};
 
@@ -27,8 +27,8 @@ pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckRes
     Ok(())
 }
 
-/// Checks a node whose suspect state (possible data loss) was cleared: its disk must again contain all entries that
-/// were committed when the corruption was detected (R43, R44).
+/// Checks a node whose suspect state (possible data loss) was cleared: its disk must again contain all
+/// entries that were committed when the corruption was detected (see `Bug::R43`, `Bug::R44`).
 pub(crate) fn check_suspicion_cleared(
     id: NodeId,
     disk: &Disk,

@@ -145,7 +145,7 @@ fn escaped_field(value: &Value, name: &str) -> String {
     escape(&field(value, name))
 }
 
-/// Escapes each line. A carriage return at the end of a line hides nothing, so it stays.
+/// Escapes control characters in each line. A trailing carriage return cannot hide text, so it is kept.
 pub(in crate::config) fn escape_lines(text: &str) -> String {
     let lines = text.split_inclusive('\n').map(|line| {
         let content = line
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn author_cannot_hide_lines() {
+    fn control_characters_in_proposal_are_escaped() {
         let review = Review {
             proposal: json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
                 "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),
