@@ -21,13 +21,13 @@ Package = dict[str, Any]
 
 
 def main(targets: list[str]) -> None:
-    print("rnacos contains the standard library of Rust (MIT OR Apache-2.0), and the following work of others.")
+    print("rnacos contains the standard library of Rust (MIT OR Apache-2.0), and the following third-party software.")
     print("\nCrates (https://crates.io)\n")
     users_of_text = defaultdict(list)
     for crate in crates(targets):
         name = f"{crate['name']} {crate['version']}"
         if not crate["license"]:
-            sys.exit(f"{name} names no licence")
+            sys.exit(f"{name} declares no licence")
         print(f"{name}: {crate['license']}")
         for text in licence_texts(Path(crate["manifest_path"]).parent):
             users_of_text[text].append(name)

@@ -39,7 +39,7 @@ def image(folder: Path, layer: Path, version: str) -> Json:
     labels = {"org.opencontainers.image.title": "rnacos", "org.opencontainers.image.version": version}
     config = platform | {
         "created": created,
-        "config": how_to_run() | {"Labels": labels},
+        "config": runtime_config() | {"Labels": labels},
         "rootfs": {"type": "layers", "diff_ids": [digest(files)]},
         "history": [{"created": created, "created_by": "packaging/release"}],
     }
@@ -52,7 +52,7 @@ def image(folder: Path, layer: Path, version: str) -> Json:
     return store(folder, f"{OCI}.manifest.v1+json", encoded(manifest)) | {"platform": platform}
 
 
-def how_to_run() -> Json:
+def runtime_config() -> Json:
     """Converts the instructions of the Containerfile to an image configuration."""
     config: Json = {}
     for line in Path(__file__).with_name("Containerfile").read_text().splitlines():
@@ -77,7 +77,7 @@ def how_to_run() -> Json:
                     name, seconds = flag.removesuffix("s").split("=")
                     config["Healthcheck"][name.title().replace("-", "")] = int(seconds) * 10**9
             case _:
-                sys.exit(f"image.py does not know this line of the Containerfile: {line}")
+                sys.exit(f"unsupported instruction in the Containerfile: {line}")
     return config
 
 

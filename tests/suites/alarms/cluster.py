@@ -26,7 +26,7 @@ def wait(what: str, holds: Callable[[], bool], within: float = WITHIN) -> None:
 
 
 class Node:
-    """A node whose data folder survives restarts."""
+    """A node whose data directory survives restarts."""
 
     def __init__(self, binary: Path, folder: Path, number: int) -> None:
         self.binary = binary
@@ -46,7 +46,7 @@ class Node:
 
     @property
     def pid(self) -> int:
-        assert self.process, f"node {self} does not run"
+        assert self.process, f"node {self} is not running"
         return self.process.child.pid
 
     def start(self) -> None:
@@ -64,7 +64,7 @@ class Node:
             self.process.child.wait(WITHIN)
             self.process = None
 
-    def ask(self, method: str, path: str, **fields: str | int) -> tuple[int, str]:
+    def request(self, method: str, path: str, **fields: str | int) -> tuple[int, str]:
         """Returns status and body, or status 0 and the error."""
         connection = http.client.HTTPConnection(HOST, self.port, timeout=5)
         try:
@@ -77,10 +77,10 @@ class Node:
             connection.close()
 
     def publish(self, name: str, content: str) -> bool:
-        return self.ask("POST", "/v1/cs/configs", dataId=name, group="alarms", content=content)[0] == 200
+        return self.request("POST", "/v1/cs/configs", dataId=name, group="alarms", content=content)[0] == 200
 
     def is_ready(self) -> bool:
-        return self.ask("GET", "/v2/console/health/readiness")[0] == 200
+        return self.request("GET", "/v2/console/health/readiness")[0] == 200
 
     def command(self, *words: str) -> subprocess.CompletedProcess[str]:
         """Runs `rnacos cluster ...` against this node."""
@@ -88,13 +88,13 @@ class Node:
         environment = {"RNACOS_CLUSTER_TOKEN": TOKEN, "PATH": os.environ["PATH"]}
         return subprocess.run(command, env=environment, cwd=self.folder, capture_output=True, text=True)
 
-    def is_well(self) -> bool:
-        """True if this node sees a leader and all members well: then the next node may be restarted."""
+    def is_healthy(self) -> bool:
+        """True if this node sees a leader and all members are healthy, so the next node may be restarted."""
         return self.command("status").returncode == 0
 
 
 class Cluster:
-    """Three nodes, which end together with the `with` block."""
+    """Three nodes, which stop when the `with` block exits."""
 
     def __init__(self, binary: Path, folder: Path) -> None:
         self.nodes = [Node(binary, folder, number) for number in (1, 2, 3)]
@@ -128,12 +128,12 @@ class Cluster:
                 node.settings["RNACOS_RAFT_JOIN_ADDR"] = founder.address
             node.start()
             if node is founder:
-                # The founder cannot be joined over TLS during its first seconds.
+                # The bootstrap node cannot be joined over TLS during its first seconds.
                 wait("the first node", founder.is_ready)
-        wait("a healthy cluster", self.is_well)
+        wait("a healthy cluster", self.is_healthy)
 
-    def is_well(self) -> bool:
-        return all(node.is_well() for node in self.nodes)
+    def is_healthy(self) -> bool:
+        return all(node.is_healthy() for node in self.nodes)
 
 
 def replace(folder: Path, copy: Path) -> None:

@@ -1,4 +1,4 @@
-# Tests of the alarms that take hours or days, in the form of minutes.test.yaml. They are evaluated less often, which saves
+# Tests of the alerts that take hours or days, in the form of minutes.test.yaml. They are evaluated less often, which saves
 # half a minute.
 rule_files: [../../../packaging/prometheus/rules.yaml]
 evaluation_interval: 1m

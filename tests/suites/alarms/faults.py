@@ -1,4 +1,4 @@
-"""Each function makes a real fault in a fresh cluster and names the alarms that must fire. Others must not."""
+"""Each function injects a fault into a new cluster and lists exactly the alerts that must fire."""
 
 import contextlib
 import fcntl
@@ -23,23 +23,23 @@ from server import GRPC_OFFSET, HOST
 FS_IOC_SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
 
-# Times for the unchanged rules. Alarms that take longer are shown by the unit tests alone.
+# Durations for the unscaled rules. Only the unit tests cover alerts that take longer.
 FIRES_WITHIN_S = 1200
-# After this time nothing else follows from a fault.
+# After this time, a fault causes no more alerts.
 SETTLED_AFTER_S = 450
 # The longest range is half an hour.
 ENDS_WITHIN_S = 2400
 
 
-class Unexpected(Exception):
-    """Other alarms fired than expected."""
+class UnexpectedAlerts(Exception):
+    """Other alerts fired than expected."""
 
 
 class Skipped(Exception):
-    """The fault cannot be made on this machine."""
+    """The fault cannot be injected on this machine."""
 
 
-class Lab:
+class Testbed:
     """Three nodes and a Prometheus, for one fault."""
 
     def __init__(self, binary: Path, programs: Path, folder: Path, faster: float) -> None:
@@ -52,7 +52,7 @@ class Lab:
         self.monitor: Monitor
         self.expected: set[str] = set()
 
-    def __enter__(self) -> "Lab":
+    def __enter__(self) -> "Testbed":
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -69,7 +69,7 @@ class Lab:
         return sorted(self.nodes, key=lambda node: str(node) != leader)
 
     def expect(self, *alarms: str) -> None:
-        """Waits until these alarms have fired, and watches that no others do."""
+        """Waits until these alerts have fired, and checks that no others do."""
         self.expected |= set(alarms)
         begun = time.monotonic()
         with contextlib.suppress(TimeoutError):
@@ -78,8 +78,8 @@ class Lab:
         wait("the end of the watch", lambda: time.monotonic() > settled)
         self.compare()
 
-    def expect_end(self) -> None:
-        """Waits until all alarms have ended."""
+    def expect_resolved(self) -> None:
+        """Waits until all alerts have resolved."""
         wait("the end of the alarms", lambda: not self.monitor.firing(), ENDS_WITHIN_S / self.faster)
         self.compare()
 
@@ -87,48 +87,48 @@ class Lab:
         fired = self.monitor.fired()
         lists = {"missing": self.expected - fired, "not expected": fired - self.expected}
         if problems := [f"{what}: {', '.join(sorted(alarms))}" for what, alarms in lists.items() if alarms]:
-            raise Unexpected("; ".join(problems))
+            raise UnexpectedAlerts("; ".join(problems))
 
 
-def down(lab: Lab, *gone: Node) -> list[str]:
-    """Alarms for nodes that do not answer: from Prometheus and from the other nodes."""
+def node_down_alerts(lab: Testbed, *gone: Node) -> list[str]:
+    """Alerts for nodes that do not answer: from Prometheus and from the other nodes."""
     others = [node for node in lab.nodes if node not in gone]
     return [f"NodeDown {node}" for node in gone] + [
         f"MemberUnreachable {other} to {node}" for node in gone for other in others
     ]
 
 
-def killed(lab: Lab) -> None:
+def killed(lab: Testbed) -> None:
     """The leader is killed."""
     leader, *_ = lab.start()
     leader.end(signal.SIGKILL)
-    lab.expect(*down(lab, leader))
+    lab.expect(*node_down_alerts(lab, leader))
     leader.start()
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def paused(lab: Lab) -> None:
+def paused(lab: Testbed) -> None:
     """The leader is paused."""
     leader, *_ = lab.start()
     leader.send(signal.SIGSTOP)
-    lab.expect(*down(lab, leader))
+    lab.expect(*node_down_alerts(lab, leader))
     leader.send(signal.SIGCONT)
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def majority_killed(lab: Lab) -> None:
+def majority_killed(lab: Testbed) -> None:
     """Two of three nodes are killed."""
     leader, one, two = lab.start()
     for node in (leader, one):
         node.end(signal.SIGKILL)
-    # The third has no other node to compare its data with.
-    lab.expect(*down(lab, leader, one), f"NodeWithoutLeader {two}", "NoLeader", f"DataNotCompared {two}")
+    # The third node has no other node to compare its data with.
+    lab.expect(*node_down_alerts(lab, leader, one), f"NodeWithoutLeader {two}", "NoLeader", f"DataNotCompared {two}")
     for node in (leader, one):
         node.start()
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def link_cut(lab: Lab) -> None:
+def link_cut(lab: Testbed) -> None:
     """The link between the leader and another node is cut."""
     relays = lab.running.enter_context(Relays(lab.nodes))
     leader, one, _ = lab.start()
@@ -138,11 +138,11 @@ def link_cut(lab: Lab) -> None:
         f"MemberUnreachable {leader} to {one}", f"MemberUnreachable {one} to {leader}", f"NodeWithoutLeader {one}"
     )
     relays.cut = set()
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def mount(lab: Lab, node: Node, *words: str) -> Path:
-    """Puts the data of a node on a volume of its own."""
+def mount(lab: Testbed, node: Node, *words: str) -> Path:
+    """Puts the data of a node on its own volume."""
     if os.geteuid() != 0:
         raise Skipped("only root can mount a volume")
     volume = lab.folder / "volume"
@@ -153,7 +153,7 @@ def mount(lab: Lab, node: Node, *words: str) -> Path:
     return volume
 
 
-def disk_full(lab: Lab) -> None:
+def disk_full(lab: Testbed) -> None:
     """The volume of a node is filled."""
     ill = lab.nodes[2]
     volume = mount(lab, ill, "-t", "tmpfs", "-o", "size=1G", "tmpfs")
@@ -162,11 +162,11 @@ def disk_full(lab: Lab) -> None:
         os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(volume).free - (24 << 20))
     lab.expect(f"DiskFull {ill}")
     (volume / "filler").unlink()
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def disk_failed(lab: Lab) -> None:
-    """The disk of a node fails: each write and sync returns an error. The node ends at the next write."""
+def disk_failed(lab: Testbed) -> None:
+    """The disk of a node fails: each write and sync returns an error. The node exits at the next write."""
     ill = lab.nodes[2]
     image = lab.folder / "image"
     with image.open("wb") as file:
@@ -178,13 +178,13 @@ def disk_failed(lab: Lab) -> None:
     fcntl.ioctl(root, FS_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
     os.close(root)
     leader.publish("a", "b")
-    lab.expect(*down(lab, ill))
+    lab.expect(*node_down_alerts(lab, ill))
 
 
-def old_copy(lab: Lab) -> None:
-    """The folder of a node is replaced by an older copy. The leader restores the node, so no alarm fires."""
+def old_copy(lab: Testbed) -> None:
+    """The directory of a node is replaced by an older copy. The leader restores the node, so no alert fires."""
     leader, one, _ = lab.start()
-    put_back(lab, one, leader)
+    restore_stale_copy(lab, one, leader)
     one.start()
     lab.expect()
 
@@ -194,33 +194,37 @@ def write(node: Node, count: int) -> None:
         wait("a write", partial(node.publish, f"config{number}", str(node)))
 
 
-def put_back(lab: Lab, node: Node, writer: Node) -> None:
-    """Leaves the node stopped, with a folder that lacks acknowledged writes."""
+def restore_stale_copy(lab: Testbed, node: Node, writer: Node) -> None:
+    """Leaves the node stopped, with a directory that lacks acknowledged writes."""
     copy = lab.folder / "copy"
     node.end()
     shutil.copytree(node.data, copy)
     node.start()
-    wait("the node is back", node.is_well)
+    wait("the node is back", node.is_healthy)
     write(writer, 20)
     node.end()
     replace(node.data, copy)
 
 
-def old_copy_without_majority(lab: Lab) -> None:
-    """As before, but the leader is down too. The old copy counts for no majority."""
+def old_copy_without_majority(lab: Testbed) -> None:
+    """Like `old_copy`, but the leader is down too. The stale node does not count towards a quorum."""
     leader, one, two = lab.start()
-    put_back(lab, one, two)
+    restore_stale_copy(lab, one, two)
     leader.end()
     one.start()
     lab.expect(
-        *down(lab, leader), "NoLeader", f"NodeWithoutLeader {one}", f"NodeWithoutLeader {two}", f"NodeSuspect {one}"
+        *node_down_alerts(lab, leader),
+        "NoLeader",
+        f"NodeWithoutLeader {one}",
+        f"NodeWithoutLeader {two}",
+        f"NodeSuspect {one}",
     )
     leader.start()
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def majority_put_back(lab: Lab) -> None:
-    """Two of three folders are replaced by older copies, and the two nodes accept writes without the third."""
+def majority_put_back(lab: Testbed) -> None:
+    """Two of three directories are replaced by older copies, and the two nodes accept writes without the third."""
     newest, *others = lab.start()
     for node in lab.nodes:
         node.end()
@@ -228,13 +232,13 @@ def majority_put_back(lab: Lab) -> None:
         shutil.copytree(node.data, lab.folder / f"copy{node}")
     for node in lab.nodes:
         node.start()
-    wait("a healthy cluster", lab.cluster.is_well)
+    wait("a healthy cluster", lab.cluster.is_healthy)
     write(newest, 20)
     for node in lab.nodes:
         node.end()
     for node in others:
         replace(node.data, lab.folder / f"copy{node}")
-    # The third node would recognize the copies by the number of their starts, if it were not higher now.
+    # Without higher boot numbers, the third node would detect the stale copies.
     for _ in range(3):
         for node in others:
             node.end()
@@ -246,7 +250,7 @@ def majority_put_back(lab: Lab) -> None:
 
 
 def certificate(folder: Path, name: str, authority: str, days: int = 30) -> None:
-    """Makes a key and a certificate. An authority signs its own."""
+    """Creates a key and a certificate. A CA certificate is self-signed."""
 
     def openssl(*words: str) -> None:
         subprocess.run(["openssl", *words], cwd=folder, check=True, capture_output=True)
@@ -261,7 +265,7 @@ def certificate(folder: Path, name: str, authority: str, days: int = 30) -> None
     openssl("x509", "-req", "-in", f"{name}.pem", "-copy_extensions", "copyall", *signed, "-out", f"{name}.pem")
 
 
-def certificates(lab: Lab, **settings: str) -> Callable[[str], None]:
+def certificates(lab: Testbed, **settings: str) -> Callable[[str], None]:
     """Starts nodes with TLS. The returned function gives the last node another certificate."""
     for authority in ("ours", "theirs"):
         certificate(lab.folder, authority, authority)
@@ -285,16 +289,16 @@ def certificates(lab: Lab, **settings: str) -> Callable[[str], None]:
     return use
 
 
-def certificate_unchecked(lab: Lab) -> None:
-    """Nodes do not check certificates, so an expired or foreign one is no fault."""
+def certificate_unchecked(lab: Testbed) -> None:
+    """Nodes do not check certificates, so an expired or untrusted one causes no failure."""
     use = certificates(lab)
     for name in ("expired", "foreign"):
         use(name)
-        wait("a healthy cluster", lab.cluster.is_well)
+        wait("a healthy cluster", lab.cluster.is_healthy)
     lab.expect()
 
 
-def certificate_refused(lab: Lab) -> None:
+def certificate_refused(lab: Testbed) -> None:
     """With `RNACOS_TLS_CLIENT_CA_FILE`, the other nodes refuse connections from a node with an expired certificate."""
     use = certificates(lab, RNACOS_TLS_CLIENT_CA_FILE=str(lab.folder / "ours.pem"))
     use("expired")
@@ -303,23 +307,23 @@ def certificate_refused(lab: Lab) -> None:
     unreachable = [f"MemberUnreachable {ill} to {node}" for node in lab.nodes[:2]]
     lab.expect(*unreachable, f"DataNotCompared {ill}", f"RegistryNotReady {ill}")
     use("good")
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def backup_missing(lab: Lab) -> None:
-    """Backups cannot be written, because their folder would lie in a file."""
+def backup_missing(lab: Testbed) -> None:
+    """Backups fail because a parent of the backup directory is a file."""
     (lab.folder / "file").touch()
     lab.nodes[2].settings["RNACOS_BACKUP_DIR"] = str(lab.folder / "file/backups")
     lab.start(RNACOS_BACKUP_DIR=str(lab.folder / "backups"))
     lab.expect(f"BackupMissing {lab.nodes[2]}")
 
 
-def many_connections(lab: Lab) -> None:
+def many_connections(lab: Testbed) -> None:
     """Clients open more connections than a node accepts."""
     ill = lab.nodes[2]
     ill.settings["RNACOS_HTTP_CONNECTIONS_MAX"] = "20"
     lab.start()
-    # Port scanners and load balancers speak no HTTP/2 to the gRPC port. The alarm is not about them.
+    # Port scanners and load balancers speak no HTTP/2 to the gRPC port. The alert is not about them.
     for _ in range(5):
         with socket.create_connection((HOST, ill.port + GRPC_OFFSET)) as probe:
             probe.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
@@ -329,21 +333,21 @@ def many_connections(lab: Lab) -> None:
         for _ in range(30):
             clients.enter_context(socket.create_connection((HOST, ill.port)))
         lab.expect(f"ConnectionsRefused {ill}")
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def files_run_out(lab: Lab) -> None:
-    """A node has opened nearly as many files as it may."""
+def files_run_out(lab: Testbed) -> None:
+    """A node is close to its open file limit."""
     ill = lab.start()[1]
     limits = resource.prlimit(ill.pid, resource.RLIMIT_NOFILE)
     opened = len(os.listdir(f"/proc/{ill.pid}/fd"))
     resource.prlimit(ill.pid, resource.RLIMIT_NOFILE, (opened + 4, limits[1]))
     lab.expect(f"FilesRunOut {ill}")
     resource.prlimit(ill.pid, resource.RLIMIT_NOFILE, limits)
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def leader_changes(lab: Lab) -> None:
+def leader_changes(lab: Testbed) -> None:
     """The leader changes fifteen times in a row."""
     nodes = lab.start()
 
@@ -353,18 +357,18 @@ def leader_changes(lab: Lab) -> None:
     for number in range(15):
         wait("a new leader", partial(transfer, nodes[(number + 1) % 3]))
     lab.expect(*(f"LeaderChangesOften {node}" for node in nodes))
-    lab.expect_end()
+    lab.expect_resolved()
 
 
-def node_removed(lab: Lab) -> None:
-    """A node is removed from the cluster. Only Prometheus misses it, until it is removed from its targets."""
+def node_removed(lab: Testbed) -> None:
+    """A node is removed from the cluster. Only Prometheus reports it as down, until its target is removed."""
     leader, _, gone = lab.start()
     removed = leader.command("remove", str(gone))
     assert removed.returncode == 0, removed
     lab.expect(f"NodeDown {gone}")
 
 
-FAULTS: list[Callable[[Lab], None]] = [
+FAULTS: list[Callable[[Testbed], None]] = [
     killed,
     paused,
     majority_killed,

@@ -1,4 +1,4 @@
-"""Tests the alarms of docs/reference/alerts.md. README.md in this folder explains how."""
+"""Tests the alerts of docs/reference/alerts.md. README.md in this directory explains how."""
 
 import argparse
 import re
@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import quiet
-from faults import FAULTS, Lab, Skipped, Unexpected
+from faults import FAULTS, Skipped, Testbed, UnexpectedAlerts
 from monitor import RULES
 
 HERE = Path(__file__).resolve().parent
@@ -19,7 +19,7 @@ ROOT = HERE.parents[2]
 
 
 def unit_tests(programs: Path) -> bool:
-    """Tests each rule with made-up series."""
+    """Tests each rule with synthetic series."""
     tests = sorted(HERE.glob("*.test.yaml"))
     passed = subprocess.run([programs / "promtool", "test", "rules", *tests]).returncode == 0
     alarms = re.findall(r"alert: Rnacos(\w+)", RULES.read_text())
@@ -30,7 +30,7 @@ def unit_tests(programs: Path) -> bool:
     return passed
 
 
-def test(fault: Callable[[Lab], None], lab: Lab) -> bool:
+def test(fault: Callable[[Testbed], None], lab: Testbed) -> bool:
     print(f"{fault.__name__}: {fault.__doc__}", flush=True)
     try:
         with lab:
@@ -38,7 +38,7 @@ def test(fault: Callable[[Lab], None], lab: Lab) -> bool:
     except Skipped as why:
         print(f"  FAILED: could not run: {why}", flush=True)
         return False
-    except (Unexpected, TimeoutError, RuntimeError, subprocess.SubprocessError) as error:
+    except (UnexpectedAlerts, TimeoutError, RuntimeError, subprocess.SubprocessError) as error:
         print(f"  FAILED: {error}; logs: {lab.folder}", flush=True)
         return False
     else:
@@ -51,14 +51,16 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tests/suites/alarms/run", description=__doc__)
     parser.add_argument("--programs", type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--server", type=Path, default=ROOT / "target/release/rnacos", help="binary (%(default)s)")
-    parser.add_argument("--quiet", type=int, metavar="SECONDS", help="watch a healthy cluster instead of making faults")
+    parser.add_argument(
+        "--quiet", type=int, metavar="SECONDS", help="watch a healthy cluster instead of injecting faults"
+    )
     parser.add_argument("--faster", type=float, default=10, help="divisor for durations of the rules (%(default)s)")
     parser.add_argument("--only", nargs="+", choices=faults, default=list(faults), metavar="FAULT", help="%(choices)s")
     arguments = parser.parse_args()
-    # Ends the processes of the test too.
+    # Also terminates the child processes.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     scratch = Path(tempfile.mkdtemp(prefix="rnacos-alarms-"))
-    # The binary may be built anew during the test.
+    # The binary may be rebuilt during the test.
     binary = Path(shutil.copy2(arguments.server, scratch / "rnacos"))
     if arguments.quiet:
         passed = quiet.passes(binary, arguments.programs, scratch, arguments.quiet)
@@ -67,7 +69,7 @@ def main() -> int:
         for name in arguments.only:
             folder = scratch / name
             folder.mkdir()
-            passed &= test(faults[name], Lab(binary, arguments.programs, folder, arguments.faster))
+            passed &= test(faults[name], Testbed(binary, arguments.programs, folder, arguments.faster))
     if passed:
         shutil.rmtree(scratch)
     print("passed" if passed else f"FAILED; logs: {scratch}")

@@ -1,6 +1,6 @@
-# Tests of the alarms that take minutes: `promtool test rules tests/suites/alarms/minutes.test.yaml`.
+# Tests of the alerts that take minutes: `promtool test rules tests/suites/alarms/minutes.test.yaml`.
 #
-# In each test, `ill` has the problem, and the other instances have not. `firing` lists the alarms that fire: none at
+# In each test, `ill` has the problem, and the other instances have not. `firing` lists the alerts that fire: none at
 # the first time, and exactly this one at the second. Time begins at 0, and so does `time()`.
 rule_files: [../../../packaging/prometheus/rules.yaml]
 evaluation_interval: 10s

@@ -15,11 +15,11 @@ from server import HOST, Process, free_port
 
 RULES = Path(__file__).resolve().parents[3] / "packaging/prometheus/rules.yaml"
 SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-# Shorter durations stay: an election must not look like a fault.
+# Shorter durations are not scaled: an election must not look like a fault.
 SHORTEST_S = 10
 
 
-def shortened(rules: str, faster: float) -> str:
+def scale_durations(rules: str, faster: float) -> str:
     """Divides the durations of the rules: `for`, ranges, and ages such as `time() - x > 300`."""
 
     def shorter(seconds: int) -> int:
@@ -37,7 +37,7 @@ def shortened(rules: str, faster: float) -> str:
 
 class Monitor(Process):
     def __init__(self, programs: Path, folder: Path, nodes: list[Node], faster: float, every_s: int) -> None:
-        (folder / "rules.yaml").write_text(shortened(RULES.read_text(), faster))
+        (folder / "rules.yaml").write_text(scale_durations(RULES.read_text(), faster))
         targets = [{"targets": [f"{HOST}:{node.port}"], "labels": {"instance": str(node)}} for node in nodes]
         every = f"{every_s}s"
         settings = {
@@ -71,11 +71,11 @@ class Monitor(Process):
             return found
 
     def firing(self) -> set[str]:
-        """Alarms that fire now."""
+        """Alerts that fire now."""
         return {name(found["metric"]) for found in self.query('ALERTS{alertstate="firing"}')}
 
     def fired(self) -> set[str]:
-        """Alarms that have fired since the start, also those that have ended."""
+        """Alerts that have fired since the start, also those that have ended."""
         seconds = math.ceil(time.time() - self.begun) + 1
         return {
             name(found["metric"]) for found in self.query(f'last_over_time(ALERTS{{alertstate="firing"}}[{seconds}s])')

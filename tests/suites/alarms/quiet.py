@@ -34,14 +34,14 @@ class Load:
         self.thread.join()
 
     def run(self) -> None:
-        """One heartbeat and one write at a time, at the next node if one refuses."""
+        """Sends one heartbeat and one write at a time, and fails over to the next node."""
         for number in itertools.count():
             if self.ended.wait(HEARTBEAT_S / INSTANCES):
                 return
             port = 1 + number % INSTANCES
             instance = {"ip": "127.0.0.1", "port": port, "serviceName": "alarms", "cluster": "DEFAULT"}
             for node in itertools.islice(itertools.cycle(self.nodes), number % 3, number % 3 + 3):
-                beat = node.ask("PUT", "/v1/ns/instance/beat", serviceName="alarms", beat=json.dumps(instance))
+                beat = node.request("PUT", "/v1/ns/instance/beat", serviceName="alarms", beat=json.dumps(instance))
                 if beat[0] == 200 and node.publish(f"quiet{port}", str(number)):
                     self.written += 1
                     break
@@ -49,15 +49,15 @@ class Load:
 
 
 def restart(nodes: list[Node]) -> None:
-    """As docs/operations/upgrade.md describes it."""
+    """Performs the rolling restart of docs/operations/upgrade.md."""
     for node in nodes:
         node.end()
         node.start()
-        wait(f"node {node} is back", node.is_well)
+        wait(f"node {node} is back", node.is_healthy)
 
 
 def passes(binary: Path, programs: Path, folder: Path, seconds: int) -> bool:
-    """True if no alarm fires. The rules have their real durations."""
+    """True if no alert fires. The rules have their real durations."""
     with Cluster(binary, folder) as cluster:
         cluster.start(RNACOS_BACKUP_DIR=str(folder / "backups"))
         with Monitor(programs, folder, cluster.nodes, 1, 2) as monitor, Load(cluster.nodes) as load:

@@ -45,15 +45,17 @@ class Relays:
 
     async def serve(self) -> None:
         for node, (door, behind) in self.doors.items():
-            await asyncio.start_server(partial(self.carry, node, behind), sock=door)
+            await asyncio.start_server(partial(self.forward, node, behind), sock=door)
         await self.ended.wait()
 
-    async def carry(self, node: Node, behind: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def forward(
+        self, node: Node, behind: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         """Forwards one connection until a side closes it."""
         with contextlib.suppress(OSError, asyncio.CancelledError):
-            dialler = await asyncio.to_thread(self.dialler, writer.get_extra_info("peername")[1])
+            dialler = await asyncio.to_thread(self.source_node, writer.get_extra_info("peername")[1])
             link = frozenset([node, dialler or node])
-            await self.until_whole(link)
+            await self.wait_until_healed(link)
             host, _, port = behind.partition(":")
             far_reader, far_writer = await asyncio.open_connection(host, int(port))
             ways = [self.one_way(link, reader, far_writer), self.one_way(link, far_reader, writer)]
@@ -67,15 +69,15 @@ class Relays:
     async def one_way(self, link: frozenset[Node], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(OSError):
             while piece := await reader.read(PIECE_BYTES):
-                await self.until_whole(link)
+                await self.wait_until_healed(link)
                 writer.write(piece)
                 await writer.drain()
 
-    async def until_whole(self, link: frozenset[Node]) -> None:
+    async def wait_until_healed(self, link: frozenset[Node]) -> None:
         while link in self.cut:
             await asyncio.sleep(0.1)
 
-    def dialler(self, port: int) -> Node | None:
+    def source_node(self, port: int) -> Node | None:
         """The node that has a TCP socket with this local port."""
         rows = [row.split() for row in Path("/proc/net/tcp").read_text().splitlines()[1:]]
         sockets = {f"socket:[{row[9]}]" for row in rows if int(row[1].partition(":")[2], 16) == port}

@@ -1,6 +1,6 @@
-"""Runs the examples for JUnit, Go and pytest of docs/guides/dev-server.md exactly as they stand there.
+"""Runs the examples for JUnit, Go and pytest of docs/guides/dev-server.md exactly as written.
 
-Each must pass its one test, and leave no data folder. The SDKs are those of `tests/suites/sdk/run`.
+Each must pass its one test, and leave no data directory. The SDKs are those of `tests/suites/sdk/run`.
 """
 
 import argparse
@@ -59,7 +59,7 @@ def first_block(language: str) -> str:
 
 
 def run(language: str, server: Path, build: Path, folder: Path) -> str:
-    """Runs an example. Returns an empty text if it passes, otherwise an explanation."""
+    """Runs an example. Returns an empty string if it passes, otherwise an explanation."""
     name, command_of, passed = LANGUAGES[language]
     sdk = next(sdk for sdk in sdks.ALL if sdk.name == name)
     sdk.prepare(str(build))
@@ -78,13 +78,13 @@ def run(language: str, server: Path, build: Path, folder: Path) -> str:
     )
     if done.returncode != 0 or passed not in done.stdout:
         return f"exit code {done.returncode}, printed:\n{done.stdout[-4000:]}\n{done.stderr[-2000:]}"
-    return "".join(f"{left} is still there" for left in folder.glob("tmp/rnacos-dev-*"))
+    return "".join(f"{left} was not deleted" for left in folder.glob("tmp/rnacos-dev-*"))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=Path, default=ROOT / "target/debug/rnacos")
-    parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="folder of the built SDKs")
+    parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="directory of the built SDKs")
     parser.add_argument("--only", default=",".join(LANGUAGES), help="languages, comma separated")
     options = parser.parse_args()
     options.build.mkdir(parents=True, exist_ok=True)

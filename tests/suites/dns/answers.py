@@ -1,4 +1,4 @@
-"""What `dig` gets from a node: names, records, sizes and limits, also with logins, IPv6 and a followed registry."""
+"""Tests DNS responses with `dig`: names, records, sizes and limits, also with authentication, IPv6 and sync."""
 
 import contextlib
 import ipaddress
@@ -6,7 +6,7 @@ import socket
 import struct
 import time
 
-from world import PASSWORD, PORT, World, same, wait
+from world import PASSWORD, PORT, World, assert_equal, wait
 
 NOTHING: list[str] = []
 
@@ -39,15 +39,15 @@ def names(world: World) -> None:
     ):
         for transport in ("+notcp", "+tcp"):
             answer = node.dig(name, transport)
-            same((name, *answer.result), (name, code, data))
-            same(answer.flags, {"qr", "rd"} if code == "REFUSED" else {"qr", "rd", "aa"})
-            same(answer.section("QUESTION")[0][0], f";{name}.")
+            assert_equal((name, *answer.result), (name, code, data))
+            assert_equal(answer.flags, {"qr", "rd"} if code == "REFUSED" else {"qr", "rd", "aa"})
+            assert_equal(answer.section("QUESTION")[0][0], f";{name}.")
     soa = ["nacos.", "1", "IN", "SOA", "nacos. hostmaster.nacos. 1 3600 600 86400 1"]
-    same(node.dig("bank.nacos").section("AUTHORITY"), [soa])
-    same(node.dig("nacos", "SOA").section("ANSWER"), [soa])
-    same(node.dig("nacos", "NS").data, ["10-0-0-1.addr.nacos."])
+    assert_equal(node.dig("bank.nacos").section("AUTHORITY"), [soa])
+    assert_equal(node.dig("nacos", "SOA").section("ANSWER"), [soa])
+    assert_equal(node.dig("nacos", "NS").data, ["10-0-0-1.addr.nacos."])
     assert "Transfer failed" in node.dig("nacos", "AXFR").text
-    same(node.dig("pay.nacos", "+edns=1", "+noednsnegotiation").code, "BADVERS")
+    assert_equal(node.dig("pay.nacos", "+edns=1", "+noednsnegotiation").code, "BADVERS")
     assert "node 1 serves DNS: *.nacos at 10.0.0.1:5353, for namespaces public, dev\n" in node.status()
 
 
@@ -60,17 +60,17 @@ def records_over_ipv6(world: World) -> None:
     node.register("s", "10.0.1.3", enabled="false")
     node.register("s", "10.0.1.4", healthy="false")
     v4, v6 = "10-0-1-1.addr.svc.example.", "fd000000000000000000000000000007.addr.svc.example."
-    same(node.dig("s.svc.example").section("ANSWER"), [["s.svc.example.", "30", "IN", "A", "10.0.1.1"]])
-    same(node.dig("s.svc.example", "AAAA", "+tcp").data, ["fd00::7"])
+    assert_equal(node.dig("s.svc.example").section("ANSWER"), [["s.svc.example.", "30", "IN", "A", "10.0.1.1"]])
+    assert_equal(node.dig("s.svc.example", "AAAA", "+tcp").data, ["fd00::7"])
     for name in ("s.svc.example", "_http._tcp.s.svc.example"):
         answer = node.dig(name, "SRV")
-        same(answer.data, ["1 1 83 db.example.", f"1 250 81 {v4}", f"1 65535 82 {v6}"])
-        same({(one[0], one[4]) for one in answer.section("ADDITIONAL")}, {(v4, "10.0.1.1"), (v6, "fd00::7")})
-    same(node.dig(v6, "AAAA").data, ["fd00::7"])
+        assert_equal(answer.data, ["1 1 83 db.example.", f"1 250 81 {v4}", f"1 65535 82 {v6}"])
+        assert_equal({(one[0], one[4]) for one in answer.section("ADDITIONAL")}, {(v4, "10.0.1.1"), (v6, "fd00::7")})
+    assert_equal(node.dig(v6, "AAAA").data, ["fd00::7"])
     node.must("PUT", "/v1/ns/service", serviceName="s", protectThreshold=0.9)
-    same(node.dig("s.svc.example").data, ["10.0.1.1", "10.0.1.4"])
+    assert_equal(node.dig("s.svc.example").data, ["10.0.1.1", "10.0.1.4"])
     node.register("ill", "10.0.1.4", healthy="false")
-    same(node.dig("ill.svc.example").result, ("NOERROR", NOTHING))
+    assert_equal(node.dig("ill.svc.example").result, ("NOERROR", NOTHING))
 
 
 def a_wide_service(world: World) -> str:
@@ -79,11 +79,11 @@ def a_wide_service(world: World) -> str:
         node.register("wide", str(ipaddress.ip_address("10.1.0.0") + number))
     for size, count in (("+noedns", 30), ("+bufsize=1232", 74), ("+bufsize=4096", 253)):
         first, second = (node.dig("wide.nacos", size, "+ignore") for _ in range(2))
-        same((len(set(first.data)), "tc" in first.flags), (count, False))
+        assert_equal((len(set(first.data)), "tc" in first.flags), (count, False))
         assert first.data != second.data
     marked = node.dig("wide.nacos", "SRV", "+ignore")
     assert "tc" in marked.flags and marked.size <= 1_232 and marked.data
-    same(node.dig("wide.nacos", "SRV", "+ignore").data, marked.data)
+    assert_equal(node.dig("wide.nacos", "SRV", "+ignore").data, marked.data)
     counts = []
     for kind in ("A", "SRV"):
         first, second, other = (node.dig("wide.nacos", kind, "+tcp", "-b", f"10.0.2.{last}") for last in (1, 1, 2))
@@ -103,14 +103,14 @@ def large_answers_are_limited(world: World) -> str:
         asker.bind(("10.0.2.1", 0))
         for _ in range(5_000):
             asker.sendto(asked, (node.host, PORT))
-            # A node under pressure drops questions.
+            # An overloaded node drops queries.
             with contextlib.suppress(TimeoutError):
                 sizes.append(len(asker.recv(512)))
     excess, seconds = sum(max(size - 3 * len(asked), 0) for size in sizes), time.monotonic() - began
     assert excess <= 64_000 + 32_000 * (seconds + 0.01), f"{excess} bytes in {seconds} s"
-    same(set(sizes), {508, len(asked)})
-    same(len(node.dig("wide.nacos", "+tcp", "-b", "10.0.2.1").data), 40)
-    return f"{sizes.count(508)} of {len(sizes)} answers in {seconds:.1f} s were whole"
+    assert_equal(set(sizes), {508, len(asked)})
+    assert_equal(len(node.dig("wide.nacos", "+tcp", "-b", "10.0.2.1").data), 40)
+    return f"{sizes.count(508)} of {len(sizes)} answers in {seconds:.1f} s were not truncated"
 
 
 def malformed_messages_are_dropped(world: World) -> None:
@@ -122,23 +122,23 @@ def malformed_messages_are_dropped(world: World) -> None:
             asker.settimeout(20)
             asker.sendto(message, (node.host, PORT))
             asker.sendto(b"ok" + good[2:], (node.host, PORT))
-            same(asker.recv(512)[:2], b"ok")
+            assert_equal(asker.recv(512)[:2], b"ok")
         with socket.create_connection((node.host, PORT), 20) as asker, contextlib.suppress(ConnectionError):
             asker.sendall(struct.pack(">H", len(message)) + message)
-            same(asker.recv(512), b"")
+            assert_equal(asker.recv(512), b"")
     with socket.create_connection((node.host, PORT), 30) as slow:
         slow.sendall(b"\0\x20 half")
-        same(slow.recv(512), b"")
+        assert_equal(slow.recv(512), b"")
 
 
 def logins_close_the_zone(world: World) -> None:
     node = world.node(RNACOS_INIT_ADMIN_PASSWORD=PASSWORD)
     node.register("orders", "10.0.1.1", ephemeral="false")
     node.log_in()
-    same(node.dig("orders.nacos").data, ["10.0.1.1"])
+    assert_equal(node.dig("orders.nacos").data, ["10.0.1.1"])
     node.must("PUT", "/v3/console/rnacos/access/required", required="true", force="true")
     for name in ("orders.nacos", "other.nacos", "default_group.nacos"):
-        same(node.dig(name).result, ("REFUSED", NOTHING))
+        assert_equal(node.dig(name).result, ("REFUSED", NOTHING))
     assert "for no namespace, because client authentication is required" in node.status()
     node.end()
     node.settings["RNACOS_DNS_NAMESPACES"] = "public"

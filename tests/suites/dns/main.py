@@ -1,4 +1,4 @@
-"""Runs the cases, each in a folder of its own, and prints a line for each."""
+"""Runs the cases, each in its own directory, and prints a line for each."""
 
 import argparse
 import contextlib
@@ -12,7 +12,7 @@ import answers
 import proxies
 import resolvers
 import restarts
-from world import ROOT, Missing, World, isolate
+from world import ROOT, MissingProgram, World, isolate
 
 CASES = [*answers.CASES, *restarts.CASES, *resolvers.CASES, *proxies.CASES]
 
@@ -43,7 +43,7 @@ def main() -> int:
             with contextlib.ExitStack() as stack:
                 figures = case(World(folder, programs, stack))
             print(f"ok      {case.__name__}{f': {figures}' if figures else ''}", flush=True)
-        except Missing as missing:
+        except MissingProgram as missing:
             failed += 1
             print(f"FAILED  {case.__name__}: {missing} is missing", flush=True)
         except Exception:

@@ -1,4 +1,4 @@
-"""HAProxy and nginx as in the manual, under steady requests, while instances come, go and are taken out."""
+"""Tests the documented HAProxy and nginx setups under load while instances are added, removed and disabled."""
 
 import contextlib
 import http.client
@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from resolvers import addresses, dnsmasq, for_nodes
-from world import TTL, WITHIN, Missing, World, same, wait
+from world import TTL, WITHIN, MissingProgram, World, assert_equal, wait
 
 
 class Instance(http.server.BaseHTTPRequestHandler):
@@ -130,7 +130,7 @@ def case(start: Callable[[World, int], int], count: int) -> Callable[[World], st
                     restarted.start()
                     restarted.wait_until_complete()
                     traffic.reach(ips[4])
-            same(traffic.results(), set(ips))
+            assert_equal(traffic.results(), set(ips))
             served = list(traffic.seen)
             # Without the last instance, requests fail.
             lates.append(traffic.leave(ips[4], lambda: change("DELETE", ips[4])))
@@ -155,7 +155,7 @@ def haproxy_checks_the_nodes(world: World) -> None:
     traffic = Traffic(8000, "/nacos/v1/console/health/liveness")
     for _ in range(2):
         time.sleep(3)
-        same({traffic.request() for _ in range(20)}, {"OK"})
+        assert_equal({traffic.request() for _ in range(20)}, {"OK"})
         nodes[0].end()
 
 
@@ -163,14 +163,14 @@ def tomcat_accepts_the_name(world: World) -> None:
     """Java's HttpClient calls Tomcat by the name of a service in the default group of another namespace."""
     jars = [Path(f"/usr/share/java/tomcat10-{name}.jar") for name in ("embed-core", "annotations-api")]
     if not all(jar.exists() for jar in jars):
-        raise Missing("libtomcat10-embed-java")
+        raise MissingProgram("libtomcat10-embed-java")
     node = world.node(RNACOS_DNS_NAMESPACES="*")
     node.register("orders", "10.0.1.1", namespaceId="dev")
     dnsmasq(world, 1)
     wait("the resolver", lambda: addresses("orders.default-group.dev.nacos") == ["10.0.1.1"], 30)
     program = str(Path(__file__).with_name("CallTomcat.java"))
     java = world.start("java", "-cp", ":".join(map(str, jars)), program, "orders.default-group.dev.nacos")
-    same(java.wait(WITHIN), 0)
+    assert_equal(java.wait(WITHIN), 0)
 
 
 CASES: list[Callable[[World], str | None]] = [

@@ -1,4 +1,4 @@
-"""Resolvers with the settings of the manual, asked by `dig` and `getaddrinfo`. They know no other server."""
+"""Queries resolvers, configured as in the manual, with `dig` and `getaddrinfo`. They have no other upstream."""
 
 import itertools
 import signal
@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from world import RESOLVER, TTL, Node, World, dig, example, same, wait
+from world import RESOLVER, TTL, Node, World, assert_equal, dig, example, wait
 
 WIDE = 60
 SERVICES = 226
@@ -57,7 +57,7 @@ def coredns(world: World, count: int) -> None:
 
 def resolved(world: World, count: int) -> None:
     own = "[Resolve]\nDNS=\nFallbackDNS=\nLLMNR=no\nMulticastDNS=no\n"
-    # These are in the namespace's own layer. The last file of the folder wins over those of the machine.
+    # These files are in the mount namespace's overlay. The last file in the directory overrides the host's.
     folder = Path("/etc/systemd/resolved.conf.d")
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "zz-nacos.conf").write_text(own + for_nodes("systemd-resolved", count))
@@ -66,7 +66,7 @@ def resolved(world: World, count: int) -> None:
 
 
 def addresses(name: str) -> list[str] | int:
-    """What a program gets, or the error of `getaddrinfo`."""
+    """The addresses that `getaddrinfo` returns, or its error code."""
     try:
         return sorted(str(found[4][0]) for found in socket.getaddrinfo(name, 80, type=socket.SOCK_STREAM))
     except socket.gaierror as error:
@@ -74,21 +74,21 @@ def addresses(name: str) -> list[str] | int:
 
 
 def check_names(node: Node) -> None:
-    same(addresses("ORDERS.nacos"), ["10.0.1.1", "10.0.1.2", "fd00::7"])
-    same(addresses("pay.shop.eu.public.nacos"), ["10.0.1.3"])
-    same(addresses("10-0-1-9.addr.nacos"), ["10.0.1.9"])
-    same(addresses("later.nacos"), socket.EAI_NONAME)
-    same(dig(RESOLVER, 53, "ill.nacos").result, ("NOERROR", []))
-    same(dig(RESOLVER, 53, "_http._tcp.pay.shop.eu.nacos", "SRV").data, ["1 100 8080 10-0-1-3.addr.nacos."])
-    same(len(dig(RESOLVER, 53, "wide.nacos", "SRV").data), WIDE)
+    assert_equal(addresses("ORDERS.nacos"), ["10.0.1.1", "10.0.1.2", "fd00::7"])
+    assert_equal(addresses("pay.shop.eu.public.nacos"), ["10.0.1.3"])
+    assert_equal(addresses("10-0-1-9.addr.nacos"), ["10.0.1.9"])
+    assert_equal(addresses("later.nacos"), socket.EAI_NONAME)
+    assert_equal(dig(RESOLVER, 53, "ill.nacos").result, ("NOERROR", []))
+    assert_equal(dig(RESOLVER, 53, "_http._tcp.pay.shop.eu.nacos", "SRV").data, ["1 100 8080 10-0-1-3.addr.nacos."])
+    assert_equal(len(dig(RESOLVER, 53, "wide.nacos", "SRV").data), WIDE)
     some = addresses("wide.nacos")
     assert isinstance(some, list) and len(some) >= 29, some
-    # A resolver that has seen the NS record must go on asking the configured port.
-    same(dig(RESOLVER, 53, "nacos", "NS").code, "NOERROR")
+    # A resolver that has seen the NS record must keep querying the configured port.
+    assert_equal(dig(RESOLVER, 53, "nacos", "NS").code, "NOERROR")
     node.register("later", "10.0.1.4")
-    wait("the end of the cached denial", lambda: addresses("later.nacos") == ["10.0.1.4"], 4)
+    wait("expiry of the negative cache entry", lambda: addresses("later.nacos") == ["10.0.1.4"], 4)
     node.instance("DELETE", "orders", "10.0.1.2")
-    wait("the end of the cached address", lambda: addresses("orders.nacos") == ["10.0.1.1", "fd00::7"], TTL + 3)
+    wait("expiry of the cached address", lambda: addresses("orders.nacos") == ["10.0.1.1", "fd00::7"], TTL + 3)
 
 
 def check_restarts(nodes: list[Node]) -> str:
@@ -98,7 +98,7 @@ def check_restarts(nodes: list[Node]) -> str:
     def look_up(count: int) -> None:
         for number in itertools.islice(numbers, count):
             began = time.monotonic()
-            same((number, addresses(f"s{number}.nacos")), (number, [f"10.0.3.{number}"]))
+            assert_equal((number, addresses(f"s{number}.nacos")), (number, [f"10.0.3.{number}"]))
             waits.append(time.monotonic() - began)
             time.sleep(0.05)
 

@@ -1,4 +1,4 @@
-"""A node that starts or stops is asked all the time. It gives the right answer, `SERVFAIL`, or none."""
+"""Queries a node continuously while it starts or stops. It must respond correctly, with `SERVFAIL`, or not at all."""
 
 import collections
 import signal
@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 
 from answers import question
-from world import PORT, Node, World, same, wait
+from world import PORT, Node, World, assert_equal, wait
 
 # The number of instances of each service.
 SERVICES = {"orders": 2, "db": 1}
@@ -16,7 +16,7 @@ SERVFAIL = (2, 0)
 
 
 def watch(node: Node, work: Callable[[], None]) -> str:
-    """Asks for both services while `work` runs."""
+    """Queries both services while `work` runs."""
     seen: collections.Counter[tuple[str, tuple[int, int]]] = collections.Counter()
     done = threading.Event()
 
@@ -40,7 +40,9 @@ def watch(node: Node, work: Callable[[], None]) -> str:
     finally:
         done.set()
         thread.join()
-    same({(name, result) for name, result in seen if result != SERVFAIL}, {(s, (0, n)) for s, n in SERVICES.items()})
+    assert_equal(
+        {(name, result) for name, result in seen if result != SERVFAIL}, {(s, (0, n)) for s, n in SERVICES.items()}
+    )
     return f"{seen.total()} answers, {sum(seen[name, SERVFAIL] for name in SERVICES)} of them SERVFAIL"
 
 
@@ -48,12 +50,12 @@ def fill(nodes: list[Node]) -> None:
     nodes[0].register("orders", "10.0.1.1")
     nodes[-1].register("orders", "10.0.1.2")
     nodes[0].register("db", "10.0.1.3", ephemeral="false")
-    wait("all nodes know all instances", lambda: all(knows_all(node) for node in nodes))
+    wait("all nodes know all instances", lambda: all(has_all_instances(node) for node in nodes))
     # Nodes save their ephemeral instances within a second. Real clients would register again.
     time.sleep(3)
 
 
-def knows_all(node: Node) -> bool:
+def has_all_instances(node: Node) -> bool:
     return all(len(node.dig(f"{name}.nacos").data) == count for name, count in SERVICES.items())
 
 
@@ -62,7 +64,7 @@ def restart(node: Node) -> None:
     for how in (signal.SIGKILL, signal.SIGTERM):
         node.end(how)
         node.start()
-        wait("the node answers again", lambda: knows_all(node))
+        wait("the node answers again", lambda: has_all_instances(node))
         for ip in ("10.0.1.1", "10.0.1.2"):
             node.register("orders", ip)
         node.wait_until_complete()
@@ -88,7 +90,7 @@ def a_node_without_a_majority_denies_nothing(world: World) -> None:
         node.end(signal.SIGTERM)
     nodes[0].start()
     wait("the node answers from its own data", lambda: nodes[0].dig("db.nacos").data == ["10.0.1.3"])
-    same(nodes[0].dig("created-meanwhile.nacos", "+time=1", "+tries=1").code, "")
+    assert_equal(nodes[0].dig("created-meanwhile.nacos", "+time=1", "+tries=1").code, "")
     nodes[1].start()
     nodes[0].wait_until_complete()
 

@@ -1,4 +1,4 @@
-"""What the cases share: a network without a way out, nodes, other programs, `dig`, and the examples of the manual."""
+"""Shared fixtures: an isolated network, nodes, other programs, `dig`, and the examples of the manual."""
 
 import contextlib
 import http.client
@@ -18,17 +18,17 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 PORT = 5353
 TTL = 5
-# Where resolvers listen, and what `getaddrinfo` asks.
+# The address on which resolvers listen and which `getaddrinfo` queries.
 RESOLVER = "127.0.0.53"
 # On a busy machine a start can take long.
 WITHIN = 90.0
 TOKEN = "a secret of this test alone"
 PASSWORD = "a password of this test alone"
-# Instances stay without beats.
+# Instances do not expire without heartbeats.
 PATIENT = json.dumps({"preserved.heart.beat.timeout": "3600000", "preserved.ip.delete.timeout": "3600000"})
 
 
-class Missing(Exception):
+class MissingProgram(Exception):
     """A program is not installed."""
 
 
@@ -39,7 +39,7 @@ def isolate(folder: Path) -> None:
         "link set lo up",
         "address add 10.0.0.254/16 dev lo",
         "address add fd00::1/64 dev lo",
-        # systemd-resolved asks nobody without a link besides loopback. Both ends of this one are here.
+        # systemd-resolved sends no queries if only loopback exists. Both ends of this veth pair are local.
         "link add one up type veth peer name other",
         "link set other up",
         "address add 192.0.2.1/32 dev one",
@@ -50,7 +50,7 @@ def isolate(folder: Path) -> None:
         "nsswitch.conf": "passwd: files\ngroup: files\nhosts: dns\n",
         "passwd": "root:x:0:0::/:\nnobody:x:65534:65534::/:\nsystemd-resolve:x:991:991::/:\n",
     }
-    # The resolv.conf of a machine may be a link into /run, so /etc gets a layer of its own.
+    # The resolv.conf of a machine may be a link into /run, so /etc gets an overlay.
     upper, work = Path("/run/etc"), Path("/run/etc-work")
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
     upper.mkdir()
@@ -70,7 +70,7 @@ def wait(what: str, holds: Callable[[], object], within: float = WITHIN) -> None
         time.sleep(0.1)
 
 
-def same(found: object, expected: object) -> None:
+def assert_equal(found: object, expected: object) -> None:
     assert found == expected, f"found {found!r}, expected {expected!r}"
 
 
@@ -83,7 +83,7 @@ def example(heading: str) -> str:
 
 @dataclass
 class Answer:
-    """What `dig` has printed. `code` is empty if no answer came."""
+    """Parsed output of `dig`. `code` is empty if there was no response."""
 
     code: str
     flags: set[str]
@@ -106,7 +106,7 @@ class Answer:
 
 def dig(server: str, port: int, *words: str) -> Answer:
     if not shutil.which("dig"):
-        raise Missing("dig")
+        raise MissingProgram("dig")
     command = ["dig", "-r", f"@{server}", "-p", str(port), "+nosplit", *words]
     text = subprocess.run(command, capture_output=True, text=True).stdout
     assert "malformed" not in text and "bad packet" not in text, text
@@ -118,7 +118,7 @@ def dig(server: str, port: int, *words: str) -> Answer:
 
 @dataclass
 class World:
-    """The folder of a case. Its processes end together with `stack`."""
+    """The directory and processes of a case. The processes stop when `stack` closes."""
 
     folder: Path
     programs: dict[str, str]
@@ -127,7 +127,7 @@ class World:
     def start(self, name: str, *words: str, log: str = "", **environment: str) -> subprocess.Popen[bytes]:
         path = shutil.which(self.programs.get(name, name))
         if not path:
-            raise Missing(name)
+            raise MissingProgram(name)
         with (self.folder / f"{log or name}.log").open("ab") as out:
             child = subprocess.Popen(
                 [path, *words], cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=out, stderr=out
@@ -140,7 +140,7 @@ class World:
         return str(self.folder / name)
 
     def node(self, number: int = 1, **settings: str) -> "Node":
-        """Starts a node that is a cluster of its own."""
+        """Starts a standalone node."""
         node = Node(self, number, settings)
         node.start()
         node.wait_until_complete()
@@ -161,7 +161,7 @@ def end(child: subprocess.Popen[bytes], how: signal.Signals) -> None:
 
 
 class Node:
-    """A node at 10.0.0.NUMBER, with the usual ports. Its data folder survives restarts."""
+    """A node at 10.0.0.NUMBER, with the usual ports. Its data directory survives restarts."""
 
     def __init__(self, world: World, number: int, settings: dict[str, str]) -> None:
         self.world = world
@@ -185,12 +185,12 @@ class Node:
     def wait_until_complete(self) -> None:
         name = f"no-such-service.{self.settings.get('RNACOS_DNS_SUFFIX', 'nacos')}"
         wait(f"{self.host} knows all services", lambda: self.dig(name).code == "NXDOMAIN")
-        wait(f"{self.host} is ready", lambda: self.ask("GET", "/v2/console/health/readiness")[0] == 200)
+        wait(f"{self.host} is ready", lambda: self.request("GET", "/v2/console/health/readiness")[0] == 200)
 
     def dig(self, *words: str) -> Answer:
         return dig(self.settings["RNACOS_DNS_HOST"], PORT, *words)
 
-    def ask(self, method: str, path: str, **fields: object) -> tuple[int, str]:
+    def request(self, method: str, path: str, **fields: object) -> tuple[int, str]:
         """Returns status and body, or status 0 and the error."""
         connection = http.client.HTTPConnection(self.host, 8848, timeout=20)
         try:
@@ -204,13 +204,13 @@ class Node:
             connection.close()
 
     def must(self, method: str, path: str, **fields: object) -> str:
-        status, body = self.ask(method, path, **fields)
+        status, body = self.request(method, path, **fields)
         assert status == 200, f"{method} {path}: {status} {body}"
         return body
 
     def log_in(self) -> None:
         login = {"username": "nacos", "password": PASSWORD}
-        wait("the administrator", lambda: self.ask("POST", "/v1/auth/login", **login)[0] == 200)
+        wait("the administrator", lambda: self.request("POST", "/v1/auth/login", **login)[0] == 200)
         self.token = json.loads(self.must("POST", "/v1/auth/login", **login))["accessToken"]
 
     def instance(self, method: str, service: str, ip: str, port: int = 8080, **fields: object) -> None:

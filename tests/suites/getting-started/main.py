@@ -1,6 +1,6 @@
-"""Runs every example of docs/getting-started.md as it stands there, except that free ports replace 8848 to 8850.
+"""Runs every example of docs/getting-started.md as written, except that free ports replace 8848 to 8850.
 
-The packages are those that `tests/suites/sdk/run` has locked and built, in the same folder.
+The packages are those that `tests/suites/sdk/run` has locked and built, in the same directory.
 All servers listen on loopback.
 """
 
@@ -58,7 +58,7 @@ def node(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
 
 
 def rust(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    # Under a name of its own, so that it does not replace the client of tests/suites/sdk in the shared target folder.
+    # Under its own name, so that it does not replace the client of tests/suites/sdk in the shared target directory.
     for name in ("Cargo.toml", "Cargo.lock"):
         text = Path(sdks.CLIENTS, "rust", name).read_text()
         (folder / name).write_text(text.replace("sdk-rust", "getting-started"))
@@ -83,7 +83,7 @@ def blocks(text: str, language: str) -> list[str]:
 
 
 def start(text: str, server: Path, folder: Path) -> subprocess.Popen[str]:
-    """Follows the shell examples in one shell. It and its servers are one process group, which the caller ends."""
+    """Runs the shell examples in one shell. The caller must kill its process group, which includes the servers."""
     (folder / "bin").mkdir()
     (folder / "bin/rnacos").symlink_to(server)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
@@ -119,12 +119,12 @@ def follow(shell: subprocess.Popen[str]) -> str:
 
 
 def run(language: str, text: str, build: Path, folder: Path) -> str:
-    """Runs an example. Returns an empty text if the output is as on the page, otherwise an explanation."""
+    """Runs an example. Returns an empty string if the output is as on the page, otherwise an explanation."""
     name, command_of = LANGUAGES[language]
     sdk = next(sdk for sdk in sdks.ALL if sdk.name == name)
     sdk.prepare(str(build))
     if sdk.version not in text:
-        return f"the page does not name version {sdk.version}, which is tested"
+        return f"the page does not mention version {sdk.version}, which is tested"
     folder.mkdir()
     [example] = blocks(text, language)
     done = subprocess.run(
@@ -144,7 +144,7 @@ def run(language: str, text: str, build: Path, folder: Path) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=Path, default=ROOT / "target/release/rnacos")
-    parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="folder of the built SDKs")
+    parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="directory of the built SDKs")
     parser.add_argument("--only", default=",".join(LANGUAGES), help="languages, comma separated")
     options = parser.parse_args()
     text = PAGE.read_text()

@@ -1,7 +1,7 @@
-# Starts a Kubernetes of one machine in the folder $dir, with the image $repository:$version, and changes to that folder.
-# Read by the script `kubernetes` beside it, inside namespaces of its own.
+# Starts a single-node Kubernetes in the directory $dir, with the image $repository:$version, and changes to that directory.
+# Sourced by the script `kubernetes`, inside its isolated namespaces.
 for hidden in /run /var/lib /var/log; do mount -t tmpfs tmpfs "$hidden"; done
-# The kubelet demands these kernel settings. It finds them in files of its own, so those of the machine stay.
+# The kubelet requires these kernel settings. It reads them from substitute files, so the host's are unchanged.
 for setting in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on_oops=1} \
   kernel/keys/{root_maxkeys=1000000,root_maxbytes=25000000}; do
   mkdir -p "/run/sys/${setting%/*}"
@@ -31,7 +31,7 @@ image save -m -o "$dir/images.tar" "$repository:$version" "$repository:next" reg
 
 cd "$dir"
 
-# One certificate for all: authority, servers and administrator.
+# The CA, the servers and the administrator share one certificate.
 openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out certificate -subj /O=system:masters/CN=test \
   -addext "subjectAltName=IP:$node" 2> /dev/null
 export KUBECONFIG=$dir/kubeconfig
@@ -89,7 +89,7 @@ start kube-proxy --kubeconfig kubeconfig --hostname-override node --conntrack-ma
 ctr -n k8s.io images import images.tar > /dev/null
 start kubelet --config kubelet.yaml --kubeconfig kubeconfig --hostname-override node --node-ip $node
 
-# Names of pods.
+# DNS for pods.
 touch names
 start dnsmasq --keep-in-foreground --user=root --listen-address $node --bind-interfaces --no-resolv --local=/#/ \
   --no-hosts --addn-hosts "$dir/names"

@@ -1,4 +1,4 @@
-"""Checks what the Helm chart makes of its values, and which values it refuses. Needs no cluster."""
+"""Checks how the Helm chart renders its values, and which values it rejects. Needs no cluster."""
 
 import json
 import subprocess
@@ -45,7 +45,7 @@ EVERYTHING: dict[str, Any] = {
     "podSecurityContext": {"runAsUser": None},
 }
 
-# Values, and a part of the message that refuses them.
+# Invalid values, each with a part of the expected error message.
 REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"replicaCount": 3}, "replicaCount"),
     ({"replicas": 0}, "replicas"),
@@ -78,7 +78,7 @@ def render(values: dict[str, Any]) -> dict[str, Any]:
     return objects
 
 
-def all_values_arrive() -> None:
+def all_values_are_rendered() -> None:
     assert EVERYTHING.keys() == yaml.safe_load((CHART / "values.yaml").read_text()).keys()
     objects = render(EVERYTHING)
     pod = objects["StatefulSet/shop"]["spec"]["template"]["spec"]
@@ -104,7 +104,7 @@ def all_values_arrive() -> None:
 
 
 def other_values_change_no_fixed_field() -> None:
-    """Only `name` and `storage` reach the fixed fields of a StatefulSet. An upgrade refuses to change these two."""
+    """Only `name` and `storage` affect immutable StatefulSet fields. An upgrade rejects changes to them."""
     released = yaml.safe_load_all((CHART.parents[1] / "tests/suites/install/kubernetes-0.3.yaml").read_text())
     before = next(one for one in released if one["kind"] == "StatefulSet")["spec"]
     after = render({name: value for name, value in EVERYTHING.items() if name not in ("name", "storage")})
@@ -115,7 +115,7 @@ def other_values_change_no_fixed_field() -> None:
 
 def check() -> None:
     subprocess.run(["helm", "lint", "--strict", "--quiet", "--kube-version", VERSION, str(CHART)], check=True)
-    all_values_arrive()
+    all_values_are_rendered()
     other_values_change_no_fixed_field()
     for values, said in REFUSED:
         result = helm(values)

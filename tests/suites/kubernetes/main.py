@@ -61,7 +61,7 @@ def environment(stateful_set: dict[str, Any], pod: str) -> dict[str, str]:
 
 
 class Pods:
-    """Pods of the StatefulSet. Each has a network namespace, a folder and a process."""
+    """Pods of the StatefulSet. Each has a network namespace, a directory and a process."""
 
     def __init__(self, server: Path, folder: Path, stateful_set: dict[str, Any]) -> None:
         self.server = server
@@ -77,8 +77,8 @@ class Pods:
     def name(self, ordinal: int) -> str:
         return f"{self.stateful_set['metadata']['name']}-{ordinal}"
 
-    def tell_names(self) -> None:
-        """Writes the present addresses of all pods to a file in which every pod looks up names."""
+    def write_hosts_file(self) -> None:
+        """Writes the current addresses of all pods to their shared hosts file."""
         service = self.stateful_set["spec"]["serviceName"]
         lines = [f"{address} {pod}.{service}\n" for pod, address in self.addresses.items()]
         for pod in self.addresses:
@@ -91,7 +91,7 @@ class Pods:
         namespace, link = f"{BRIDGE}-{pod}", f"{BRIDGE}{ordinal}"
         self.addresses[pod] = address = str(next(self.free))
         Path(f"/etc/netns/{namespace}").mkdir(parents=True, exist_ok=True)
-        self.tell_names()
+        self.write_hosts_file()
         sh("ip", "netns", "add", namespace)
         sh("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", namespace)
         sh("ip", "link", "set", link, "master", BRIDGE, "up")
@@ -120,7 +120,7 @@ class Pods:
             shutil.rmtree(f"/etc/netns/{BRIDGE}-{self.name(ordinal)}", ignore_errors=True)
         sh("ip", "link", "delete", BRIDGE)
 
-    def ask(self, ordinal: int, method: str, path: str, **fields: str) -> tuple[int, str]:
+    def request(self, ordinal: int, method: str, path: str, **fields: str) -> tuple[int, str]:
         address = self.addresses[self.name(ordinal)]
         try:
             connection = http.client.HTTPConnection(address, 8848, timeout=5)
@@ -135,14 +135,14 @@ class Pods:
             # Kubernetes also restarts a container that has ended.
             self.stop(ordinal)
             self.start(ordinal)
-        return self.ask(ordinal, "GET", "/v2/console/health/readiness")[0] == 200
+        return self.request(ordinal, "GET", "/v2/console/health/readiness")[0] == 200
 
     def members(self) -> int:
-        status, body = self.ask(0, "POST", "/v1/auth/login", username="nacos", password=SECRETS["password"])
+        status, body = self.request(0, "POST", "/v1/auth/login", username="nacos", password=SECRETS["password"])
         if status != 200:
             return 0
         token = json.loads(body)["accessToken"]
-        status, body = self.ask(0, "GET", "/v3/console/rnacos/members", accessToken=token)
+        status, body = self.request(0, "GET", "/v3/console/rnacos/members", accessToken=token)
         return len(json.loads(body)["data"]) if status == 200 else 0
 
 
@@ -161,7 +161,7 @@ def check(manifest: list[dict[str, Any]]) -> None:
 
 def read_everywhere(pods: Pods, count: int, content: str) -> None:
     def has(ordinal: int) -> bool:
-        return pods.ask(ordinal, "GET", "/v1/cs/configs", dataId="a", group="g") == (200, content)
+        return pods.request(ordinal, "GET", "/v1/cs/configs", dataId="a", group="g") == (200, content)
 
     for ordinal in range(count):
         wait(
@@ -176,7 +176,10 @@ def run(pods: Pods) -> None:
         return f"{max(wait(f'pod {one} is ready', partial(pods.is_ready, one)) for one in ordinals):.1f} s"
 
     def write(content: str) -> None:
-        wait("a write", lambda: pods.ask(1, "POST", "/v1/cs/configs", dataId="a", group="g", content=content)[0] == 200)
+        wait(
+            "a write",
+            lambda: pods.request(1, "POST", "/v1/cs/configs", dataId="a", group="g", content=content)[0] == 200,
+        )
 
     for ordinal in (0, 1, 2):
         pods.start(ordinal)
@@ -196,7 +199,7 @@ def run(pods: Pods) -> None:
         pods.stop(ordinal, signal.SIGKILL)
         shutil.rmtree(pods.folder / pods.name(ordinal))
         pods.start(ordinal)
-        print(f"pod {ordinal} has lost its disk and joins anew: {ready(ordinal)}")
+        print(f"pod {ordinal} has lost its disk and rejoins: {ready(ordinal)}")
         wait("five members", lambda: pods.members() == 5)
     read_everywhere(pods, 5, "two")
 

@@ -1,4 +1,4 @@
-// Logins at an identity provider, as people do them. `browser` prepares it.
+// Browser logins through an identity provider. The script `browser` sets up the test.
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -51,7 +51,7 @@ after(async () => {
   rmSync(at.folder, { recursive: true, force: true });
 });
 
-/** On the pages of the provider: who somebody is, and that this server may know it. */
+/** Completes the provider's login and consent pages. */
 async function answerProvider(page, user) {
   await page.waitForURL(`${people.issuer}/interaction/**`);
   await page.locator('input[name=login]').fill(user);
@@ -62,7 +62,7 @@ async function answerProvider(page, user) {
 
 const isIn = page => page.getByRole('navigation', { name: 'Main' }).waitFor();
 
-/** A browser of its own that has logged in. */
+/** A separate, logged-in browser session. */
 async function arrive(user, address = at.proxy.address, path = '') {
   const opened = await openPage(at.browser, address);
   await opened.page.goto(`${address}/nacos/#/${path}`);
@@ -86,7 +86,7 @@ test('any node behind one address finishes a login, which leads back to the page
   await context.close();
 });
 
-test('groups that come and go change what somebody may do', async () => {
+test('group changes update the permissions of a user', async () => {
   people.groups.set('bob', []);
   const { page, context } = await arrive('bob');
   await page.getByRole('heading', { name: 'bob has no permissions yet' }).waitFor();
@@ -95,7 +95,7 @@ test('groups that come and go change what somebody may do', async () => {
     people.groups.set('bob', groups);
     await page.getByRole('button', { name: 'Log out' }).click();
     await page.getByText('You are still logged in at your identity provider.').waitFor();
-    // The provider knows bob still, and asks nothing.
+    // bob still has a session at the provider, so no form is shown.
     await page.getByRole('link', { name: BUTTON }).click();
     await isIn(page);
     await until(`bob with ${groups}`, async () => ((await page.getByRole('link', { name: 'Access' }).count()) > 0) === isAdministrator);
@@ -107,7 +107,7 @@ test('groups that come and go change what somebody may do', async () => {
   await context.close();
 });
 
-test('a logout leads to that of the provider', async () => {
+test('logout offers to log out of the provider', async () => {
   const { page, context } = await arrive('ann');
   await page.getByRole('button', { name: 'Log out' }).click();
   const there = page.getByRole('link', { name: 'Log out of the identity provider' });
@@ -155,12 +155,12 @@ test('programs use tokens of the provider on every node', async () => {
   }
 });
 
-test('without the provider, work goes on and local users log in', async () => {
+test('without the provider, sessions stay valid and local users log in', async () => {
   const ann = await arrive('ann', at.proxy.address, 'configs');
   const late = await openPage(at.browser, at.proxy.address);
   await late.page.goto(`${at.proxy.address}/nacos/`);
   await late.page.getByRole('link', { name: BUTTON }).click();
-  // It stops while somebody comes back with its code.
+  // The provider stops while a user is redirected back with an authorization code.
   at.proxy.before = async url => {
     if (url.startsWith(`${CALLBACK}?`) && people.server.listening) await people.stop();
   };
@@ -174,7 +174,7 @@ test('without the provider, work goes on and local users log in', async () => {
   await ann.page.getByRole('link', { name: 'shop.yaml' }).waitFor();
   at.proxy.before = async () => {};
   await people.start([at.proxy, ...at.nodes].map(({ address }) => `${address}${CALLBACK}`), people.port);
-  // Each node leaves a provider that did not answer alone for some seconds.
+  // Each node backs off from an unresponsive provider for a few seconds.
   for (const node of at.nodes) {
     await until('the provider is used again', async () => {
       const away = await fetch(`${node.address}/nacos/v3/auth/oidc/login?here=1`, { redirect: 'manual' });
@@ -184,7 +184,7 @@ test('without the provider, work goes on and local users log in', async () => {
   await Promise.all([ann.context.close(), late.context.close()]);
 });
 
-test('whoever begins at a node ends at the common address', async () => {
+test('a login started at a node finishes at the shared address', async () => {
   const { page, context } = await openPage(at.browser, at.nodes[1].address);
   await page.goto(`${at.nodes[1].address}/nacos/#/configs`);
   await page.getByRole('link', { name: BUTTON }).click();

@@ -1,4 +1,4 @@
-"""Debian's slapd with 10,000 users in a folder of its own."""
+"""Debian's slapd with 10,000 users in its own directory."""
 
 import base64
 import subprocess
@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from typing import Self
 
-from node import certify, server
+from node import create_certificate, server
 
 BASE = "dc=example,dc=com"
 PEOPLE = f"ou=people,{BASE}"
@@ -18,7 +18,7 @@ URL = f"ldap://{server.HOST}"
 USERS = 10_000
 # Users in the group `shop-developers`.
 SHOP = range(2, 1000, 7)
-# Names with signs that filters and DNs use, or in Chinese. The server keeps names in lower case.
+# Names with special characters of filters and DNs, or in Chinese. The server keeps names in lower case.
 ODD = ["a*(b)\\,+c", "#first", 'quoted "x"', "<x>;y=z", "张伟", "o'neil"]
 
 CONF = """
@@ -57,7 +57,7 @@ def name(user: str) -> str:
 
 
 def entry(dn: str, classes: str, **attributes: str | list[str]) -> str:
-    """An entry as LDIF. All values are base64, so that any sign is possible."""
+    """An entry as LDIF. All values are base64, so that any character is possible."""
     lines = [("dn", dn), *(("objectClass", one) for one in classes.split())]
     for attribute, values in attributes.items():
         lines += [(attribute, value) for value in ([values] if isinstance(values, str) else values)]
@@ -73,11 +73,11 @@ def group(cn: str, members: list[str]) -> str:
 
 
 class Slapd(server.Process):
-    """The directory. It ends together with the `with` block."""
+    """The LDAP server. It stops when the `with` block exits."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.authority = certify(folder, "DNS:ldap.example.com,IP:::1")
+        self.authority = create_certificate(folder, "DNS:ldap.example.com,IP:::1")
         conf = folder / "slapd.conf"
         conf.write_text(CONF.format(folder=folder, base=BASE, admin=ADMIN, account=ACCOUNT, secret=SECRET))
         (folder / "entries").mkdir()
@@ -97,7 +97,7 @@ class Slapd(server.Process):
         self.add_groups()
 
     def add_groups(self) -> None:
-        """Adds them while the directory runs, so that it keeps `memberOf`."""
+        """Adds the groups while slapd is running, so that it maintains `memberOf`."""
         groups = [
             group("innermost", [name("u00001")]),
             group("inner", [f"cn=innermost,{GROUPS}"]),
@@ -115,7 +115,7 @@ class Slapd(server.Process):
                 raise RuntimeError(added.stderr)
             time.sleep(0.1)
 
-    def questions(self) -> int:
+    def request_count(self) -> int:
         """Number of binds and searches so far."""
         log = self.log.read_text(errors="replace")
         return log.count('" method=') + log.count(" SRCH base=")

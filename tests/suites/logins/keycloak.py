@@ -1,4 +1,4 @@
-"""Logins of people and programs at Keycloak, directly and through tinyproxy."""
+"""Logins of users and programs at Keycloak, directly and through tinyproxy."""
 
 import asyncio
 import html
@@ -13,7 +13,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
-from node import Node, certify, of_manual, server, until_listening
+from node import Node, create_certificate, documented_settings, server, until_listening
 
 VERSION = "26.4.7"
 PROVIDER = "https://login.example.com"
@@ -45,7 +45,7 @@ def start(built: Path, folder: Path) -> server.Process:
 
 
 def realm(redirect_url: str) -> dict[str, Any]:
-    """What the tables of the manual say to create."""
+    """The realm configuration that the manual describes."""
 
     def mapper(kind: str, config: dict[str, str]) -> dict[str, Any]:
         return {"name": kind, "protocol": "openid-connect", "protocolMapper": kind, "config": config}
@@ -79,8 +79,8 @@ class Web:
     def __init__(self, certificate: Path) -> None:
         self.tls = ssl.create_default_context(cafile=certificate)
 
-    def ask(self, method: str, url: str, body: str, headers: dict[str, str], port: int = 0) -> tuple[int, Any, str]:
-        """Returns status, headers and body. With `port`, it plays the load balancer in front of that node."""
+    def request(self, method: str, url: str, body: str, headers: dict[str, str], port: int = 0) -> tuple[int, Any, str]:
+        """Returns status, headers and body. With `port`, it acts as the load balancer in front of that node."""
         at = urllib.parse.urlsplit(url)
         if port:
             connection = http.client.HTTPConnection(server.HOST, port, timeout=60)
@@ -97,26 +97,26 @@ class Web:
 
     def token(self, realm_name: str, **form: str) -> str:
         url = f"{PROVIDER}/realms/{realm_name}/protocol/openid-connect/token"
-        status, _, body = self.ask("POST", url, urllib.parse.urlencode(form), {})
+        status, _, body = self.request("POST", url, urllib.parse.urlencode(form), {})
         assert status == 200, body
         return str(json.loads(body)["access_token"])
 
     def administer(self, method: str, url: str, content: Any = None) -> Any:
         token = self.token("master", grant_type="password", client_id="admin-cli", username="admin", password=PASSWORD)
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        status, _, body = self.ask(method, url, json.dumps(content) if content else "", headers)
+        status, _, body = self.request(method, url, json.dumps(content) if content else "", headers)
         assert status < 300, f"{url}: {status} {body}"
         return json.loads(body or "null")
 
     def log_in(self, node: Node, user: str) -> str:
-        """Clicks the button and fills in the form. Returns `in`, or the word that the login page gets."""
+        """Clicks the button and fills in the form. Returns `in`, or the error code that the login page gets."""
         asyncio.run(node.admin())
         url, form = "https://nacos.example.com/nacos/v3/auth/oidc/login", ""
         cookies: dict[str, str] = {}
         for _ in range(10):
             cookie = {"Cookie": "; ".join(f"{name}={value}" for name, value in cookies.items())}
             port = 0 if url.startswith(PROVIDER) else node.port
-            status, headers, body = self.ask("POST" if form else "GET", url, form, cookie, port)
+            status, headers, body = self.request("POST" if form else "GET", url, form, cookie, port)
             cookies |= dict(line.split(";")[0].split("=", 1) for line in headers.get_all("Set-Cookie", []))
             if status == 200 and (action := re.search(r'<form[^>]* action="([^"]+)"', body)):
                 url, form = html.unescape(action[1]), urllib.parse.urlencode({"username": user, "password": PASSWORD})
@@ -125,23 +125,23 @@ class Web:
             url, form = urllib.parse.urljoin(url, headers["Location"]), ""
             if "#" in url:
                 return url.partition("login=")[2] or "in"
-        raise AssertionError(f"the login does not end: {url}")
+        raise AssertionError(f"the login did not complete: {url}")
 
     def roles_after_login(self, node: Node, user: str) -> list[str]:
         assert self.log_in(node, user) == "in", node.log.read_text()
         return list(asyncio.run(node.user(user))["mappedRoles"])
 
 
-def programs(web: Web, node: Node) -> None:
-    """The client's own token has its role. That of a person who uses the client does not."""
+def check_client_tokens(web: Web, node: Node) -> None:
+    """A client's own token has the client's role; a user's token for that client does not."""
     admin = asyncio.run(node.admin())
     rule = {"role": "shop", "resource": "public:*:config/*", "action": "rw"}
-    assert asyncio.run(node.ask("POST", f"/nacos/v1/auth/permissions?accessToken={admin}", rule))[0] == 200
+    assert asyncio.run(node.request("POST", f"/nacos/v1/auth/permissions?accessToken={admin}", rule))[0] == 200
     of_person = {"grant_type": "password", "username": "eve", "password": PASSWORD}
     for grant, expected in (({"grant_type": "client_credentials"}, 200), (of_person, 403)):
         token = web.token("example", client_id="shop-ci", client_secret=SECRET, **grant)
         config = {"dataId": "a", "group": "g", "content": "1"}
-        status, told = asyncio.run(node.ask("POST", f"/nacos/v1/cs/configs?accessToken={token}", config))
+        status, told = asyncio.run(node.request("POST", f"/nacos/v1/cs/configs?accessToken={token}", config))
         assert status == expected, f"{grant}: {status} {told}"
 
 
@@ -154,7 +154,7 @@ def through_proxy(web: Web, binary: Path, folder: Path, manual: dict[str, str]) 
         until_listening(proxy, port)
         with Node(binary, folder, strict) as node:
             assert web.roles_after_login(node, "ann") == ["ROLE_ADMIN"]
-            programs(web, node)
+            check_client_tokens(web, node)
             node.hides(SECRET, "proxy%2Dsecret", "proxy-secret")
     assert "CONNECT login.example.com:443" in proxy.log.read_text()
     # The proxy has ended.
@@ -175,9 +175,9 @@ def add_realm_roles_to_id_tokens(web: Web) -> None:
 
 
 def run(binary: Path, folder: Path, built: Path) -> None:
-    certificate = certify(folder, "DNS:login.example.com", is_self_signed=True)
-    manual = of_manual("Identity provider", folder, SECRET) | {"SSL_CERT_FILE": str(certificate)}
-    with_programs = manual | of_manual("Programs", folder, SECRET)
+    certificate = create_certificate(folder, "DNS:login.example.com", is_self_signed=True)
+    manual = documented_settings("Identity provider", folder, SECRET) | {"SSL_CERT_FILE": str(certificate)}
+    with_programs = manual | documented_settings("Programs", folder, SECRET)
     web = Web(certificate)
     with start(built, folder) as keycloak:
         until_listening(keycloak, 443)
@@ -190,9 +190,9 @@ def run(binary: Path, folder: Path, built: Path) -> None:
             node.until_logged("rejected this server's client ID or client secret")
             (folder / "secret").write_text(SECRET)
             node.hides(SECRET, "a wrong one")
-        print(f"Keycloak {VERSION}, as in the manual: people log in, and the log names a wrong secret")
+        print(f"Keycloak {VERSION}, as in the manual: users log in, and the log reports a wrong secret")
         with Node(binary, folder, with_programs) as node:
-            programs(web, node)
+            check_client_tokens(web, node)
         print("Keycloak: a program has the roles of its client, a person does not")
         through_proxy(web, binary, folder, with_programs)
         print("Keycloak: people and programs log in through a proxy, and directly where the settings allow it")
@@ -200,4 +200,4 @@ def run(binary: Path, folder: Path, built: Path) -> None:
         by_roles = {"RNACOS_OIDC_GROUPS_CLAIM": "realm_access.roles", "RNACOS_OIDC_ROLES": "shop=operator"}
         with Node(binary, folder, manual | by_roles) as node:
             assert web.roles_after_login(node, "eve") == ["shop"]
-        print("Keycloak: realm roles count in place of groups")
+        print("Keycloak: realm roles can replace groups")

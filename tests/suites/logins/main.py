@@ -21,7 +21,7 @@ HOSTS = """
 """
 
 
-def built_like(binary: Path) -> Path:
+def build_loadtest(binary: Path) -> Path:
     """The load generator, built like the server."""
     profile = ["--release"] if binary.parent.name == "release" else []
     command = ["cargo", "build", "--quiet", "--package", "loadtest", *profile]
@@ -33,7 +33,7 @@ def enter_namespaces(arguments: argparse.Namespace, parts: list[str]) -> None:
     """Replaces this process by one in new namespaces."""
     more = ["--inside"]
     if "fleet" in parts and not arguments.loadtest:
-        more += ["--loadtest", str(built_like(arguments.server))]
+        more += ["--loadtest", str(build_loadtest(arguments.server))]
     if "keycloak" in parts:
         keycloak.download(TARGET / "keycloak")
     unshare = ["unshare", "--net", "--mount", *([] if os.getuid() == 0 else ["--map-root-user"])]

@@ -1,4 +1,4 @@
-"""A node that requires logins, the settings that the manual shows, and what the servers beside it have in common."""
+"""A node with authentication, the settings from the manual, and helpers for the identity servers."""
 
 import asyncio
 import json
@@ -19,7 +19,7 @@ sys.path.insert(0, str(ROOT / "tests/suites/tools"))
 import server as server  # noqa: E402
 
 
-def of_manual(heading: str, folder: Path, secret: str) -> dict[str, str]:
+def documented_settings(heading: str, folder: Path, secret: str) -> dict[str, str]:
     """The first settings below a heading of the SSO and LDAP guides. Their secret file is created in `folder`."""
     pages = ("docs/guides/sso.md", "docs/guides/oidc-access-tokens.md", "docs/guides/ldap.md")
     section = "".join((ROOT / page).read_text() for page in pages).split(f"# {heading}\n", 1)[1]
@@ -30,8 +30,8 @@ def of_manual(heading: str, folder: Path, secret: str) -> dict[str, str]:
     return {name: str(file) if name.endswith("_FILE") else value for name, value in pairs}
 
 
-def certify(folder: Path, names: str, is_self_signed: bool = False) -> Path:
-    """Makes tls.pem and tls.key for these subject alternative names. Returns the file that a client must trust."""
+def create_certificate(folder: Path, names: str, is_self_signed: bool = False) -> Path:
+    """Creates tls.pem and tls.key for these subject alternative names. Returns the file that a client must trust."""
     new = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2"]
     own = [*new, "-keyout", "tls.key", "-out", "tls.pem", "-subj", "/CN=server", "-addext", f"subjectAltName={names}"]
     authority = [*new, "-keyout", "ca.key", "-out", "ca.pem", "-subj", "/CN=authority"]
@@ -54,7 +54,7 @@ def until_listening(process: server.Process, port: int) -> None:
 
 
 class Node(server.Process):
-    """A node in a new folder below `parent`."""
+    """A node in a new directory below `parent`."""
 
     def __init__(self, binary: Path, parent: Path, settings: dict[str, str]) -> None:
         folder = Path(tempfile.mkdtemp(dir=parent))
@@ -71,8 +71,8 @@ class Node(server.Process):
         }
         super().__init__([str(binary)], folder / "server.log", inherited | own | settings)
 
-    async def ask(self, method: str, target: str, form: dict[str, str] | None = None) -> tuple[int, str]:
-        """Sends a request over a connection of its own, and returns status and body."""
+    async def request(self, method: str, target: str, form: dict[str, str] | None = None) -> tuple[int, str]:
+        """Sends a request over its own connection, and returns status and body."""
         reader, writer = await asyncio.open_connection(server.HOST, self.port)
         body = urllib.parse.urlencode(form or {})
         head = f"{method} {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {len(body)}\r\n"
@@ -83,7 +83,7 @@ class Node(server.Process):
         return int(top.split()[1]), content
 
     async def login(self, user: str, password: str) -> tuple[int, str]:
-        status, body = await self.ask("POST", "/nacos/v1/auth/login", {"username": user, "password": password})
+        status, body = await self.request("POST", "/nacos/v1/auth/login", {"username": user, "password": password})
         return status, json.loads(body)["accessToken"] if status == 200 else body
 
     async def admin(self) -> str:
@@ -103,7 +103,7 @@ class Node(server.Process):
     async def user(self, name: str) -> dict[str, Any]:
         """A user as the console lists it."""
         query = urllib.parse.urlencode({"pageNo": 1, "pageSize": 99, "accessToken": await self.admin()})
-        _, body = await self.ask("GET", f"/nacos/v3/console/rnacos/access/users?{query}")
+        _, body = await self.request("GET", f"/nacos/v3/console/rnacos/access/users?{query}")
         [listed] = [one for one in json.loads(body)["data"]["pageItems"] if one["username"] == name]
         return dict(listed)
 
@@ -116,7 +116,9 @@ class Node(server.Process):
     def until_logged(self, text: str) -> None:
         deadline = time.monotonic() + 10
         while text not in self.log.read_text(errors="replace"):
-            assert time.monotonic() < deadline, f"the log lacks {text!r}:\n{self.log.read_text(errors='replace')}"
+            assert time.monotonic() < deadline, (
+                f"the log does not contain {text!r}:\n{self.log.read_text(errors='replace')}"
+            )
             time.sleep(0.1)
 
     def hides(self, *secrets: str) -> None:

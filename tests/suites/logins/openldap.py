@@ -1,4 +1,4 @@
-"""Logins through OpenLDAP, of people and of a fleet of applications."""
+"""Logins through OpenLDAP, of users and of a fleet of applications."""
 
 import asyncio
 import json
@@ -6,18 +6,18 @@ import subprocess
 from pathlib import Path
 
 import directory
-from node import Node, of_manual, server
+from node import Node, documented_settings, server
 
 FLEET = 500
 ROUNDS = 10
-# Binds and searches for an account whose groups have no groups.
+# Binds and searches for an account without nested groups.
 QUESTIONS = 6
-# Others' reads may take this much longer while a fleet logs in with an account of the directory, not with a local one.
+# Maximum slowdown of concurrent reads during mass logins with an LDAP account, relative to a local account.
 SLOWER = 2.0
 
 
-async def people(node: Node) -> None:
-    """Everybody comes in with the right password, under the own name, with the roles of the groups."""
+async def check_user_logins(node: Node) -> None:
+    """Each user can log in with the right password, and gets the right name and the roles mapped from groups."""
     await node.admin()
     for person in directory.ODD:
         status, told = await node.login(person, directory.password(person))
@@ -33,7 +33,7 @@ async def people(node: Node) -> None:
         assert (await node.user(user))["source"] == "ldap"
 
 
-async def fleets(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
+async def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
     """500 applications log in at once, with an account of the directory and with a local one in turn."""
     admin = await node.admin()
     there = [f"u{number:05}" for number in directory.SHOP[-ROUNDS:]]
@@ -46,7 +46,7 @@ async def fleets(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
             ("roles", {"username": user, "role": "shop"}),
         ]
     for what, form in forms:
-        status, told = await node.ask("POST", f"/nacos/v1/auth/{what}?accessToken={admin}", form)
+        status, told = await node.request("POST", f"/nacos/v1/auth/{what}?accessToken={admin}", form)
         assert status == 200, f"{what} {form}: {status} {told}"
     command = [str(loadtest), "fleet", "--address", f"{server.HOST}:{node.port}", "--password", server.PASSWORD]
     command += ["--clients", str(FLEET), "--json"]
@@ -54,22 +54,22 @@ async def fleets(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
         file = slapd.folder / f"{kind}.accounts"
         file.write_text("".join(f"{user}\t{directory.password(user)}\n" for user in users))
         command += ["--accounts", f"{kind}={file}"]
-    before = slapd.questions()
+    before = slapd.request_count()
     run = subprocess.run(command, capture_output=True, text=True)
     assert run.returncode == 0, run.stderr
-    questions = (slapd.questions() - before) / ROUNDS
+    questions = (slapd.request_count() - before) / ROUNDS
     found = {figures["kind"]: figures for figures in map(json.loads, run.stdout.splitlines())}
-    print(f"{FLEET} applications log in at once, {ROUNDS} times: {questions:g} questions for each account")
+    print(f"{FLEET} applications log in at once, {ROUNDS} times: {questions:g} LDAP requests per account")
     for kind, figures in found.items():
         p99 = figures["reads_us"]["p99"] / 1000
-        print(f"  {kind} accounts: all are in after {figures['all_ms']} ms; p99 of others' reads {p99:.1f} ms")
+        print(f"  {kind} accounts: all logged in after {figures['all_ms']} ms; p99 of other reads {p99:.1f} ms")
     assert questions <= QUESTIONS, questions
     slower = found["directory"]["reads_us"]["p99"] / found["local"]["reads_us"]["p99"]
-    assert slower <= SLOWER, f"others' reads take {slower:.1f} times as long as beside local accounts"
+    assert slower <= SLOWER, f"other reads take {slower:.1f} times as long as with local accounts"
 
 
-async def away(node: Node, slapd: directory.Slapd) -> None:
-    """The directory stops: whoever it knew a moment ago comes in, and local users do."""
+async def check_ldap_outage(node: Node, slapd: directory.Slapd) -> None:
+    """While the LDAP server is down, recently authenticated users and local users can still log in."""
     slapd.stop()
     status, _ = await node.login("u00001", directory.password("u00001"))
     assert status == 200
@@ -80,7 +80,9 @@ async def away(node: Node, slapd: directory.Slapd) -> None:
 
 def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
     with directory.Slapd(folder) as slapd:
-        manual = of_manual("LDAP directory", folder, directory.SECRET) | {"SSL_CERT_FILE": str(slapd.authority)}
+        manual = documented_settings("LDAP directory", folder, directory.SECRET) | {
+            "SSL_CERT_FILE": str(slapd.authority)
+        }
         ways = {
             "StartTLS, groups by their members": {
                 "RNACOS_LDAP_URL": "ldap://ldap.example.com",
@@ -92,9 +94,9 @@ def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
         }
         for way, settings in ways.items():
             with Node(binary, folder, manual | settings) as node:
-                asyncio.run(people(node))
+                asyncio.run(check_user_logins(node))
                 node.hides(directory.SECRET, "password of")
-            print(f"OpenLDAP, {way}: people log in")
+            print(f"OpenLDAP, {way}: users log in")
         of_r_nacos = {
             "RNACOS_LDAP_ENABLE": "true",
             "RNACOS_LDAP_URL": "ldap://ldap.example.com",
@@ -107,12 +109,12 @@ def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
         with Node(binary, folder, manual | {"RNACOS_LDAP_GROUP_BASE_DN": f"ou=teams,{directory.BASE}"}) as node:
             assert asyncio.run(node.roles_after_login("u00001", directory.password("u00001"))) == []
             node.until_logged("RNACOS_LDAP_GROUP_BASE_DN is ou=teams")
-        print("OpenLDAP: the variables of r-nacos work, and the log names a wrong base")
+        print("OpenLDAP: the variables of r-nacos work, and the log reports a wrong base")
         with Node(binary, folder, manual) as node:
-            asyncio.run(people(node))
-            print("OpenLDAP, as in the manual: people log in")
+            asyncio.run(check_user_logins(node))
+            print("OpenLDAP, as in the manual: users log in")
             if loadtest:
-                asyncio.run(fleets(node, slapd, loadtest))
-            asyncio.run(away(node, slapd))
+                asyncio.run(check_mass_logins(node, slapd, loadtest))
+            asyncio.run(check_ldap_outage(node, slapd))
             node.hides(directory.SECRET, "password of")
         print("without the directory: known accounts and local users log in")

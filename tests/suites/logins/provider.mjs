@@ -1,4 +1,4 @@
-// An identity provider whose people and groups the test changes, and a proxy that takes another node for each request.
+// An identity provider with mutable users and groups, and a round-robin proxy.
 import { createServer, request } from 'node:http';
 import Provider from '../../../target/oidc-provider/node_modules/oidc-provider/lib/index.js';
 
@@ -9,28 +9,28 @@ export const AUDIENCE = 'urn:rnacos';
 
 const listen = (server, port) => new Promise((resolve, reject) => server.once('error', reject).listen(port, '127.0.0.1', resolve));
 
-/** Ends a server and its connections. */
+/** Closes a server and its connections. */
 export const close = server =>
   new Promise(resolve => {
     server.close(resolve);
     server.closeAllConnections();
   });
 
-/** Another host than that of the nodes, so that the browser takes it for another site. */
+/** Differs from the nodes' host, so that the browser treats the provider as cross-site. */
 const HOST = 'localhost';
 
 export class People {
   /** Groups by name; the test changes them. */
   groups = new Map();
 
-  /** `callbacks`: where people may be sent back. */
+  /** `callbacks`: the allowed redirect URIs. */
   async start(callbacks, port = 0) {
     this.server = createServer((...both) => this.handler(...both));
     await listen(this.server, port);
     this.port = this.server.address().port;
     this.issuer = `http://${HOST}:${this.port}`;
     const provider = new Provider(this.issuer, this.configuration(callbacks));
-    // Its warnings are about a provider that others use.
+    // The library's warnings only apply to production use.
     provider.on('server_error', (_, error) => console.error('oidc-provider:', error));
     this.handler = provider.callback();
   }

@@ -9,7 +9,7 @@ import subprocess
 import threading
 from pathlib import Path
 
-from node import Node, certify, of_manual, server, until_listening
+from node import Node, create_certificate, documented_settings, server, until_listening
 
 DOMAIN = "DC=corp,DC=example,DC=com"
 GROUPS = f"OU=Groups,{DOMAIN}"
@@ -55,7 +55,7 @@ def entries() -> str:
 
 
 def controller(folder: Path) -> server.Process:
-    """Makes a domain, and starts a controller that serves only LDAP."""
+    """Provisions a domain, and starts a controller that serves only LDAP."""
     options = {
         "interfaces": server.HOST,
         "bind interfaces only": "yes",
@@ -76,13 +76,13 @@ def controller(folder: Path) -> server.Process:
     provision += ["--realm=CORP.EXAMPLE.COM", "--domain=CORP", "--host-name=dc2", f"--adminpass={SECRET}", *flags]
     made = subprocess.run(provision, capture_output=True, text=True)
     assert made.returncode == 0, made.stderr
-    # With --interactive, Samba would end as soon as its input does.
+    # With --interactive, Samba would exit when stdin closes.
     command = ["/usr/sbin/samba", "--foreground", "--no-process-group", "--model=single", "--debug-stdout"]
     return server.Process([*command, f"--configfile={folder}/dc/etc/smb.conf", *flags], folder / "out.log", {})
 
 
 def hang(listener: socket.socket, folder: Path) -> None:
-    """The first controller of the manual: it finishes the TLS handshake, and then says nothing."""
+    """The first controller of the manual: it finishes the TLS handshake, and then hangs."""
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "tls.pem", folder / "tls.key")
     with tls.wrap_socket(listener.accept()[0], server_side=True) as connection:
@@ -90,7 +90,7 @@ def hang(listener: socket.socket, folder: Path) -> None:
             pass
 
 
-async def people(node: Node, roles: dict[str, list[str]]) -> None:
+async def check_user_logins(node: Node, roles: dict[str, list[str]]) -> None:
     for name, expected in roles.items():
         found = await node.roles_after_login(name, SECRET)
         assert found == expected, f"{name}: {found}"
@@ -101,7 +101,7 @@ async def people(node: Node, roles: dict[str, list[str]]) -> None:
 
 
 def run(binary: Path, folder: Path) -> None:
-    authority = certify(folder, f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{server.HOST}")
+    authority = create_certificate(folder, f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{server.HOST}")
     with controller(folder) as samba, socket.create_server(("dc1.corp.example.com", 636)) as first:
         until_listening(samba, 636)
         add = ["ldapadd", "-x", "-H", f"ldaps://{server.HOST}", "-D", "Administrator@corp.example.com", "-w", SECRET]
@@ -109,10 +109,10 @@ def run(binary: Path, folder: Path) -> None:
         subprocess.run(add, input=entries(), text=True, env=environment, stdout=subprocess.DEVNULL, check=True)
         threading.Thread(target=hang, args=(first, folder), daemon=True).start()
 
-        manual = of_manual("Active Directory", folder, SECRET) | {"SSL_CERT_FILE": str(authority)}
+        manual = documented_settings("Active Directory", folder, SECRET) | {"SSL_CERT_FILE": str(authority)}
         with Node(binary, folder, manual) as node:
-            asyncio.run(people(node, {"ANN": ["ROLE_ADMIN"], "bob": [], "alone": []}))
-        print(f"Samba, as in the manual: people log in while the first controller hangs; {LEVELS} levels of groups")
+            asyncio.run(check_user_logins(node, {"ANN": ["ROLE_ADMIN"], "bob": [], "alone": []}))
+        print(f"Samba, as in the manual: users log in while the first controller hangs; {LEVELS} levels of groups")
 
         named = [
             "ROLE_ADMIN=ops",
@@ -123,11 +123,11 @@ def run(binary: Path, folder: Path) -> None:
         second = manual | {"RNACOS_LDAP_URL": "ldap://dc2.corp.example.com", "RNACOS_LDAP_STARTTLS": "true"}
         more = {"RNACOS_LDAP_GROUP_BASE_DN": GROUPS, "RNACOS_LDAP_ROLES": ";".join(named)}
         with Node(binary, folder, second | more) as node:
-            asyncio.run(people(node, {"ann": ["ROLE_ADMIN", "shop"], "bob": ["shop"], "alone": []}))
+            asyncio.run(check_user_logins(node, {"ann": ["ROLE_ADMIN", "shop"], "bob": ["shop"], "alone": []}))
         print(f"Samba, StartTLS: groups by their names, outside the base, and among {MANY} others")
 
         with Node(binary, folder, second | {"RNACOS_LDAP_USER_BASE_DN": f"OU=People,{DOMAIN}"}) as node:
             asyncio.run(node.admin())
             assert asyncio.run(node.login("ann", SECRET))[0] == 503
             node.until_logged("RNACOS_LDAP_USER_BASE_DN is OU=People")
-        print("Samba: the log names a wrong base")
+        print("Samba: the log reports a wrong base")

@@ -85,7 +85,7 @@ def tool(*command: str) -> None:
 
 
 class Host:
-    """A JVM with applications, which ends with the `with` block. apps/Host.java describes its commands."""
+    """A JVM with applications, which stops when the `with` block exits. apps/Host.java describes its commands."""
 
     def __init__(self, framework: Framework, class_path: str, folder: Path, ignores_empty_lists: bool) -> None:
         folder.mkdir(exist_ok=True)
@@ -131,8 +131,8 @@ class Host:
                 self.answers.put(line.strip())
         self.answers.put("the JVM has ended")
 
-    def tell(self, *words: object) -> None:
-        """Returns when the command is carried out."""
+    def send_command(self, *words: object) -> None:
+        """Sends a command and waits for it to complete."""
         print(*words, file=self.child.stdin, flush=True)
         try:
             answer = self.answers.get(timeout=180)

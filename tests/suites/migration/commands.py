@@ -13,7 +13,7 @@ import server
 
 
 @dataclass
-class Done:
+class CommandResult:
     """Result of a command."""
 
     report: Any
@@ -21,7 +21,7 @@ class Done:
     memory_mib: int
 
 
-def run(binary: Path, node: server.Server, *arguments: str, fails: bool = False) -> Done:
+def run(binary: Path, node: server.Server, *arguments: str, fails: bool = False) -> CommandResult:
     """Runs a command of rnacos with a node, and returns its JSON."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
     command = [str(binary), *arguments, "--json", "--url", f"http://127.0.0.1:{node.port}"]
@@ -36,11 +36,11 @@ def run(binary: Path, node: server.Server, *arguments: str, fails: bool = False)
         text = out.read().decode()
         if child.returncode != (1 if fails else 0):
             raise RuntimeError(f"{command}: {child.returncode}\n{text[-2000:]}\n{errors.read().decode()[-2000:]}")
-    return Done(json.loads(text), seconds, used.ru_maxrss >> 10)
+    return CommandResult(json.loads(text), seconds, used.ru_maxrss >> 10)
 
 
 def peak_mib(process: server.Process) -> int:
-    """The most memory that a running process has had."""
+    """Peak memory usage of a running process."""
     lines = Path(f"/proc/{process.child.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM"))
 

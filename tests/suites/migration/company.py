@@ -1,4 +1,4 @@
-"""Fills a Nacos through its API with what a company has after some years. A second run writes the same again."""
+"""Fills a Nacos server with realistic production data through its API. Idempotent."""
 
 from contextlib import ExitStack
 
@@ -19,7 +19,7 @@ SECRET = "password=never-in-plain-text"
 BETA = (PROD, GROUP, "order.yaml")
 BETA_ONLY = (PROD, GROUP, "beta-only.yaml")
 TAGGED, TAG = (PROD, GROUP, "gateway.json"), "canary"
-# This config is published so often, and has a history.
+# A config with a history, and the number of times that it is published.
 REVISED, REVISIONS = (PROD, "billing", "limits.properties"), 4
 # More than one page of any list.
 BULK = 520
@@ -90,7 +90,7 @@ def accounts(nacos: Registry) -> None:
         path = nacos.route("/auth/permissions", "/auth/permission")
         # Nacos knows a new role only after it has renewed its cache.
         grant = {"role": role, "resource": resource, "action": action}
-        wait(f"the role {role}", lambda: nacos.ask("POST", path, None, **grant), pause=1)  # noqa: B023
+        wait(f"the role {role}", lambda: nacos.request("POST", path, None, **grant), pause=1)  # noqa: B023
 
 
 def add_user(nacos: Registry, user: str, password: str) -> None:
@@ -98,7 +98,7 @@ def add_user(nacos: Registry, user: str, password: str) -> None:
 
 
 def services(nacos: Registry, stack: ExitStack) -> None:
-    ports = [stack.enter_context(server.Web(Healthy)).server_port for _ in range(3)]
+    ports = [stack.enter_context(server.Web(HealthCheckHandler)).server_port for _ in range(3)]
     register(nacos, stack, PROD, "database", ports[0], weight=2.5, metadata={"role": "主"})
     register(nacos, stack, PROD, "database", ports[1], clusterName="BJ")
     register(nacos, stack, PROD, "database", ports[2], clusterName="BJ")
@@ -136,11 +136,11 @@ def register(nacos: Registry, stack: ExitStack, namespace: str, service: str, po
     key = {"namespaceId": namespace, "serviceName": service, "ip": server.HOST, "port": port, "ephemeral": False}
     fields = {"groupName": GROUP, "clusterName": "DEFAULT"} | key | more
     # A cluster that has just started is slow to store its first instance.
-    wait(f"the registration for {service}", lambda: nacos.ask("POST", "/v1/ns/instance", None, **fields), pause=1)
-    stack.callback(nacos.ask, "DELETE", "/v1/ns/instance", None, **fields)
+    wait(f"the registration for {service}", lambda: nacos.request("POST", "/v1/ns/instance", None, **fields), pause=1)
+    stack.callback(nacos.request, "DELETE", "/v1/ns/instance", None, **fields)
 
 
-class Healthy(server.Handler):
+class HealthCheckHandler(server.Handler):
     """Answers the health checks of Nacos."""
 
     def do_GET(self) -> None:

@@ -1,4 +1,4 @@
-"""The data of a move: the check, the import and the export. What differs afterwards must be named in a report."""
+"""Tests the dry run, import and export of a migration. Every remaining difference must appear in a report."""
 
 from collections import Counter
 from contextlib import ExitStack
@@ -14,12 +14,12 @@ from nodes import ADMIN, Cluster
 from registry import GROUP, PUBLIC, Refused, Registry, wait
 
 ENCRYPTED = ("config", "/".join(company.ENCRYPTED))
-# No API lists these, so a report can only say that it may have missed their kind.
+# No API lists these items, so a report can only warn that items of their kind may be missing.
 UNLISTED = {("beta", "/".join(company.BETA_ONLY)): "beta", ("tag", "/".join(company.TAGGED)): "tag"}
 
 
 def check(nacos: Registry, here: Cluster, source: Inventory, findings: Findings) -> None:
-    """The dry run writes nothing, and ends with what the company must know."""
+    """The dry run writes nothing, and prints the migration warnings last."""
     before = inventory.read(here.api)
     said = here.rnacos("import", "nacos", nacos.url, "--dry-run", remote=nacos)
     findings.expect(said.code == 0, f"the dry run: {said}")
@@ -28,11 +28,11 @@ def check(nacos: Registry, here: Cluster, source: Inventory, findings: Findings)
     topics = ["RNACOS_NAMING_HEALTH_CHECKS", company.UNCREATED, "import mysql"]
     topics += ["encrypted"] if source[ENCRYPTED]["is encrypted"] else []
     missing = [topic for topic in topics if topic not in advice]
-    findings.expect(not missing, f"the dry run does not speak of {missing}:\n{advice}")
+    findings.expect(not missing, f"the dry run does not mention {missing}:\n{advice}")
     findings.figure("check", f"the dry run has {len(advice.splitlines())} lines besides what it would create")
 
 
-def take_over(nacos: Registry, here: Cluster, source: Inventory, findings: Findings) -> list[str]:
+def import_from_server(nacos: Registry, here: Cluster, source: Inventory, findings: Findings) -> list[str]:
     """Imports from the running server. Returns the remarks of the report."""
     said = here.rnacos("import", "nacos", nacos.url, "--json", remote=nacos)
     findings.expect(said.code == 0, f"the import: {said}")
@@ -42,7 +42,7 @@ def take_over(nacos: Registry, here: Cluster, source: Inventory, findings: Findi
     check_rights("import", nacos, here.api, findings)
     again = here.rnacos("import", "nacos", nacos.url, "--json", remote=nacos).json
     news = other_than(again, "equal")
-    findings.expect(not news, f"a second import has news: {news[:5]}")
+    findings.expect(not news, f"a second import reports changes: {news[:5]}")
     return lines
 
 
@@ -75,7 +75,7 @@ def export(
     # No API takes the hash of a password. So the manual says to create the users, and to export again.
     passwords = {user: password for user, (password, _) in company.USERS.items()} | {ADMIN: here.api.password}
     for user, password in passwords.items():
-        findings.expect(any(f"user {user}" in line for line in remarks(first)), f"the export does not name {user}")
+        findings.expect(any(f"user {user}" in line for line in remarks(first)), f"the export does not mention {user}")
         company.add_user(empty, user, password)
     with ExitStack() as stack:
         # Nacos removes a service with its settings when it has had no instance for a minute.
@@ -84,7 +84,7 @@ def export(
         check_rights("export", nacos, empty, findings)
         target = inventory.read(empty)
     news = [row for row in other_than(second.json, "equal") if not needs_user(row)]
-    findings.expect(not news, f"the second export has other news than roles and permissions: {news[:5]}")
+    findings.expect(not news, f"the second export changes more than roles and permissions: {news[:5]}")
     compare("export", source, target, lines + remarks(second.json), findings)
 
 
@@ -98,7 +98,7 @@ def needs_user(item: Any) -> bool:
 
 
 def remarks(report: Any) -> list[str]:
-    """The lines of a report that say that something did not arrive as it was."""
+    """The report lines about items that were skipped or altered."""
     items = [f"{row['item']}: {row['why']}" for row in report["items"] if row.get("why")]
     left = [f"{row['what']}: {row['why']}" for row in report["leftOut"]]
     uncreated = f"namespace {company.UNCREATED}"
@@ -134,13 +134,13 @@ def compare(step: str, source: Inventory, target: Inventory, lines: list[str], f
 
 def is_named(key: Key, line: str) -> bool:
     if key[0] == "config" and "/cipher-" not in key[1]:
-        # Nothing is a reason to leave an ordinary config behind.
+        # An ordinary config must never be skipped.
         return False
     return all(part in line for part in key[1:]) or key in UNLISTED and UNLISTED[key] in line
 
 
 def check_secret(here: Cluster, source: Inventory, findings: Findings) -> None:
-    """What Nacos keeps encrypted is neither served nor stored in plain text."""
+    """Encrypted configs are neither served nor stored as plaintext."""
     if not source[ENCRYPTED]["is encrypted"]:
         return
     findings.expect(
@@ -154,12 +154,12 @@ def holds(file: Path, text: str) -> bool:
     try:
         return text.encode() in file.read_bytes()
     except FileNotFoundError:
-        # The node has merged its tables meanwhile.
+        # The node has compacted its tables in the meantime.
         return False
 
 
 def check_rights(step: str, nacos: Registry, target: Registry, findings: Findings) -> None:
-    """The users log in with their old passwords, and may do the same as before."""
+    """The users log in with their old passwords, and have the same permissions."""
     try:
         # Nacos renews its cache of permissions every 15 s.
         wait("the same rights", lambda: rights(nacos) == rights(target), within=35, pause=2)
@@ -175,7 +175,7 @@ def rights(registry: Registry) -> list[str]:
             key = {"tenant": "" if namespace == PUBLIC else namespace, "group": GROUP, "dataId": "no-such-config"}
             for method in ("GET", "DELETE"):
                 try:
-                    client.ask(method, "/v1/cs/configs", None, **key)
+                    client.request(method, "/v1/cs/configs", None, **key)
                 except Refused as refusal:
                     if refusal.status == 403:
                         continue

@@ -1,4 +1,4 @@
-"""A database of a Nacos: MariaDB or MySQL in a folder of its own, on a free port of loopback."""
+"""A database of a Nacos: MariaDB or MySQL in its own directory, on a free port of loopback."""
 
 import hashlib
 import shutil
@@ -14,12 +14,12 @@ PASSWORD = "se cret@1"
 
 
 def program(name: str) -> str | None:
-    """The path of a program. Debian keeps servers in folders that only root has on the PATH."""
+    """The path of a program. Debian keeps servers in directories that only root has on the PATH."""
     return shutil.which(name) or shutil.which(name, path="/usr/sbin")
 
 
 class Database(server.Process):
-    """A running database. It ends with the `with` block."""
+    """A running database. It stops when the `with` block exits."""
 
     def __init__(
         self, kind: str, folder: Path, host: str = server.HOST, port: int = 0, password: str = PASSWORD
@@ -36,7 +36,7 @@ class Database(server.Process):
             more = ["--skip-name-resolve"]
             setup = [program("mariadb-install-db") or "", "--no-defaults", data]
             setup += ["--auth-root-authentication-method=normal"]
-        # As root, the server only starts when it is told to.
+        # The server only runs as root with an explicit option.
         user = ["--user=root"]
         with (folder / "database.log").open("ab") as log:
             subprocess.run(setup + user, check=True, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -49,14 +49,14 @@ class Database(server.Process):
         while True:
             self.must_run()
             try:
-                self.ask("SELECT 1")
+                self.request("SELECT 1")
                 return
             except RuntimeError:
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.2)
 
-    def ask(self, query: str, database: str = "") -> str:
+    def request(self, query: str, database: str = "") -> str:
         """The rows of a query, with tabs between the columns."""
         command = [self.client, "--no-defaults", "-uroot", f"--socket={self.socket}", "--default-character-set=utf8mb4"]
         command += ["--batch", "--skip-column-names", database]
@@ -67,9 +67,9 @@ class Database(server.Process):
 
     def fill(self, count: int) -> None:
         """Creates the tables of a Nacos with this number of configs, and a user who may read them."""
-        self.ask("CREATE DATABASE nacos CHARACTER SET utf8mb4")
-        self.ask(f"SET @count = {count};\n{(HERE / 'tables.sql').read_text()}", "nacos")
-        self.ask(
+        self.request("CREATE DATABASE nacos CHARACTER SET utf8mb4")
+        self.request(f"SET @count = {count};\n{(HERE / 'tables.sql').read_text()}", "nacos")
+        self.request(
             f"CREATE USER 'nacos'@'{self.host}' IDENTIFIED BY '{self.password}'; "
             f"GRANT SELECT ON nacos.* TO 'nacos'@'{self.host}'"
         )
@@ -77,7 +77,7 @@ class Database(server.Process):
     def md5s(self) -> dict[str, str]:
         """The MD5s of all configs, by namespace, group and data id. MySQL 9 has no function for them."""
         name = "CONCAT(IF(tenant_id = '', 'public', tenant_id), '/', group_id, '/', data_id)"
-        rows = self.ask(f"SELECT {name}, HEX(content) FROM config_info", "nacos").splitlines()
+        rows = self.request(f"SELECT {name}, HEX(content) FROM config_info", "nacos").splitlines()
         pairs = (row.split("\t") for row in rows)
         return {name: hashlib.md5(bytes.fromhex(content)).hexdigest() for name, content in pairs}
 

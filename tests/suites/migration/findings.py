@@ -1,8 +1,8 @@
-"""What a move has shown. A fault does not end the run, so that one run names all of them."""
+"""Results of a migration test. A failure does not abort the run, so that one run reports all failures."""
 
 
 class Findings:
-    """Prints figures and faults as they come."""
+    """Prints measurements and failures as they occur."""
 
     def __init__(self) -> None:
         self.faults = 0

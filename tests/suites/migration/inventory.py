@@ -5,7 +5,7 @@ from typing import Any
 import company
 from registry import PUBLIC, Refused, Registry
 
-# A kind, and then the parts of a name that a report must have if it speaks of this thing.
+# The kind of an item, followed by the name parts that identify it in a report.
 Key = tuple[str, ...]
 Inventory = dict[Key, Any]
 
@@ -44,7 +44,7 @@ def configs(registry: Registry, namespace: str) -> Inventory:
 
 
 def variants(registry: Registry) -> Inventory:
-    """No route lists variants, so only those of the company are read."""
+    """No API lists gray versions, so only those of the test data are read."""
     found: Inventory = {}
     for name in (company.BETA, company.BETA_ONLY):
         try:

@@ -20,7 +20,7 @@ from faults import running  # noqa: E402
 
 
 def imports_all(binary: Path, kind: str, count: int, folder: Path) -> str:
-    """Imports a database with so many configs, and compares all MD5s."""
+    """Imports a database with `count` configs, and compares all MD5s."""
     with database.Database(kind, folder) as source, server.Server(binary, folder, login=False) as node:
         source.wait_ready()
         source.fill(count)
@@ -36,7 +36,7 @@ def imports_all(binary: Path, kind: str, count: int, folder: Path) -> str:
                 found[f"{namespace}/{row['group']}/{row['dataId']}"] = row["md5"]
         wrong = sorted(name for name in wanted.keys() | found.keys() if wanted.get(name) != found.get(name))
         must(not wrong, f"{len(wrong)} of {count} configs differ, such as {wrong[:5]}")
-        # Two updates and the insertion of before, and the import.
+        # The imported insert and two updates, plus the import itself.
         history = run(binary, node, "config", "history", "application.yml", "--group", "service-0").report
         must(len(history) == 4, f"the history is {history}")
         again = run(binary, node, "import", "mysql", url)
@@ -90,7 +90,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="migration-") as folder:
             try:
                 if name == "r-nacos":
-                    said = peer.there_and_back(binary, options.r_nacos.resolve(), Path(folder))
+                    said = peer.round_trip(binary, options.r_nacos.resolve(), Path(folder))
                 elif name == "manual":
                     said = manual(binary, options.r_nacos.resolve())
                 else:

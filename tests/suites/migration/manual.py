@@ -1,6 +1,6 @@
 """Runs the commands of the migration guides as they are written, for one node and for a cluster.
 
-The pages name the other registry as 10.0.0.1. So this runs in a network namespace of its own, where that address
+The pages name the other registry as 10.0.0.1. So this runs in its own network namespace, where that address
 belongs to the servers of the test. It needs root.
 """
 
@@ -118,7 +118,7 @@ def from_nacos(programs: Programs, folder: Path, count: int) -> int:
         there = nacos(stack, programs.server, folder)
         there.shell("echo 'size: 1' | rnacos config put there.yaml -", folder)
         here = nodes(stack, programs.server, folder, count)
-        # rnacos plays Nacos, and tells no hashes of passwords. So the user must exist here before it gets its role.
+        # rnacos stands in for Nacos but returns no password hashes, so the user must exist before its role is imported.
         here.shell("rnacos user add nacos", folder)
         commands = blocks("migrate-from-nacos")
         # Exported variables are for all steps.
@@ -131,12 +131,12 @@ def from_nacos(programs: Programs, folder: Path, count: int) -> int:
 def from_r_nacos(programs: Programs, folder: Path, count: int) -> int:
     with ExitStack() as stack:
         there = stack.enter_context(peer.started(programs.r_nacos, folder, (OTHER, PORT)))
-        there.ask("POST", "/nacos/v1/cs/configs", b"dataId=there.yaml&group=DEFAULT_GROUP&content=1")
+        there.request("POST", "/nacos/v1/cs/configs", b"dataId=there.yaml&group=DEFAULT_GROUP&content=1")
         here = nodes(stack, programs.server, folder, count)
         running, files = blocks("migrate-from-r-nacos", secret=peer.BACKUP_TOKEN)
         here.shell(running, folder)
         must(here.shell("rnacos config get there.yaml", folder) == "1", "the config is missing")
-        exported = there.ask("GET", f"/rnacos/backup?token={peer.BACKUP_TOKEN}")
+        exported = there.request("GET", f"/rnacos/backup?token={peer.BACKUP_TOKEN}")
         (folder / "rnacos_export.data").write_bytes(exported)
         there.__exit__(None, None, None)
         (folder / "nacos_db").symlink_to(there.folder / "db")
@@ -157,8 +157,8 @@ def way_back(programs: Programs, folder: Path, count: int) -> int:
         here.shell("\n".join(commands[1:]), folder)
         other.take(folder / "all.data")
         must(
-            other.ask("GET", "/nacos/v1/cs/configs?dataId=here.yaml&group=DEFAULT_GROUP") == b"size: 1\n",
-            "it did not arrive",
+            other.request("GET", "/nacos/v1/cs/configs?dataId=here.yaml&group=DEFAULT_GROUP") == b"size: 1\n",
+            "the config did not arrive",
         )
     return len(commands)
 

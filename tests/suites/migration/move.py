@@ -1,4 +1,4 @@
-"""The whole move from a running Nacos, in the order of the manual: check, import, follow, move, finish, go back."""
+"""A full migration from a running Nacos, as in the manual: dry run, import, sync, switch over, finish, roll back."""
 
 import argparse
 import os
@@ -21,7 +21,7 @@ from shop import Shop
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    group = parser.add_argument_group("the whole move from a real Nacos")
+    group = parser.add_argument_group("full migration from a real Nacos")
     about = "a running Nacos, which the test fills. Its login is RNACOS_REMOTE_USER and RNACOS_REMOTE_PASSWORD"
     group.add_argument("--nacos", metavar="URL", help=about)
     group.add_argument("--empty", metavar="URL", help="an empty Nacos of the same version and login, for the export")
@@ -47,9 +47,9 @@ def run(options: argparse.Namespace) -> int:
     try:
         steps(options, folder, findings)
     except (RuntimeError, OSError, subprocess.SubprocessError) as error:
-        findings.expect(False, f"the run ends early: {error}")
+        findings.expect(False, f"the run was aborted: {error}")
     if findings.faults:
-        print(f"{findings.faults} faults; the logs are in {folder}")
+        print(f"{findings.faults} failures; the logs are in {folder}")
         return 1
     shutil.rmtree(folder)
     print("no faults")
@@ -64,12 +64,12 @@ def steps(options: argparse.Namespace, folder: Path, findings: Findings) -> None
     findings.figure("Nacos", nacos.version)
     with ExitStack() as stack:
         here = stack.enter_context(Cluster(binary, folder / "rnacos", 3))
-        # The instances of the company end with this block. Otherwise `finish` would rightly refuse.
+        # The test instances are deregistered after this block. Otherwise `finish` would be rejected.
         with ExitStack() as instances:
             company.fill(nacos, instances)
             source = inventory.read(nacos)
             data.check(nacos, here, source, findings)
-            remarks = data.take_over(nacos, here, source, findings)
+            remarks = data.import_from_server(nacos, here, source, findings)
             if options.empty:
                 data.export(here, Registry(options.empty, *login), nacos, source, remarks, findings)
             else:
@@ -86,4 +86,4 @@ def steps(options: argparse.Namespace, folder: Path, findings: Findings) -> None
             traffic.move(shop, options.seconds, options.restart, findings)
             data.check_secret(here, source, findings)
         traffic.finish(shop, findings)
-        traffic.go_back(shop, findings)
+        traffic.roll_back(shop, findings)

@@ -1,4 +1,4 @@
-"""The nodes of rnacos to which a company moves: on loopback, with logins, and with the commands of an operator."""
+"""The target rnacos cluster of a migration: on loopback, with authentication, and with CLI helpers."""
 
 import json
 import os
@@ -15,8 +15,8 @@ ADMIN = "operator"
 
 
 @dataclass
-class Said:
-    """What a command has printed, and its exit code."""
+class CommandOutput:
+    """Output and exit code of a command."""
 
     code: int
     out: str
@@ -63,17 +63,17 @@ class Node:
     def wait_ready(self) -> None:
         def is_ready() -> object:
             self.process.must_run()
-            return self.api.ask("GET", "/v2/console/health/readiness")
+            return self.api.request("GET", "/v2/console/health/readiness")
 
         wait(f"the node {self.api.url}", is_ready)
         self.is_serving = True
 
     def is_leader(self) -> bool:
-        return 'rnacos_raft_role{role="leader"} 1' in self.api.ask("GET", f"{self.api.url}/metrics")
+        return 'rnacos_raft_role{role="leader"} 1' in self.api.request("GET", f"{self.api.url}/metrics")
 
 
 class Cluster:
-    """New nodes, which end together with the `with` block."""
+    """New nodes, which stop when the `with` block exits."""
 
     def __init__(self, binary: Path, folder: Path, count: int, **settings: str) -> None:
         self.binary, self.folder, self.count, self.settings = binary, folder, count, settings
@@ -107,7 +107,7 @@ class Cluster:
 
     @property
     def node(self) -> Node:
-        """A node that serves."""
+        """A node that is serving requests."""
         return next(node for node in self.nodes if node.is_serving)
 
     @property
@@ -117,7 +117,7 @@ class Cluster:
     def leader(self) -> Node | None:
         return next((node for node in self.nodes if node.is_serving and node.is_leader()), None)
 
-    def rnacos(self, *words: str, remote: Registry | None = None) -> Said:
+    def rnacos(self, *words: str, remote: Registry | None = None) -> CommandOutput:
         """Runs a command on the machine of a node, with the login of the other registry in its environment."""
         login = {"RNACOS_REMOTE_USER": remote.user, "RNACOS_REMOTE_PASSWORD": remote.password} if remote else {}
         done = subprocess.run(
@@ -129,7 +129,7 @@ class Cluster:
             text=True,
             timeout=900,
         )
-        said = Said(done.returncode, done.stdout, done.stderr)
+        said = CommandOutput(done.returncode, done.stdout, done.stderr)
         with (self.folder / "commands.log").open("a") as log:
             log.write(f"$ rnacos {' '.join(words)}\n{said.out}{said.errors}exit code {said.code}\n\n")
         return said

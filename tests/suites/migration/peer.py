@@ -1,4 +1,4 @@
-"""Takes everything that r-nacos can hold to it and back, on each way that the commands offer."""
+"""Round-trips all data that r-nacos supports, with each import and export method."""
 
 import http.client
 import json
@@ -12,7 +12,7 @@ from commands import must, run
 
 SAMPLES = Path(__file__).resolve().parents[2] / "fixtures/migration/samples.tar.gz"
 BACKUP_TOKEN = "there-and-back-there-and-back-there"
-# What the samples lack: something that r-nacos has no place for.
+# Data that r-nacos cannot store, which the samples do not include.
 BETA = {"dataId": "gateway-routes.json", "group": "DEFAULT_GROUP", "content": "[]", "type": "json"}
 
 
@@ -39,7 +39,9 @@ class Peer(server.Process):
         folder.mkdir()
         super().__init__([str(binary)], folder / "server.log", settings)
 
-    def ask(self, method: str, path: str, body: bytes = b"", kind: str = "application/x-www-form-urlencoded") -> bytes:
+    def request(
+        self, method: str, path: str, body: bytes = b"", kind: str = "application/x-www-form-urlencoded"
+    ) -> bytes:
         connection = http.client.HTTPConnection(self.host, self.port, timeout=60)
         try:
             connection.request(method, path, body, {"Content-Type": kind})
@@ -57,9 +59,9 @@ class Peer(server.Process):
         while time.monotonic() < deadline:
             self.must_run()
             try:
-                self.ask("POST", "/nacos/v1/cs/configs", b"dataId=ready&group=READY&content=yes")
-                if self.ask("GET", "/nacos/v1/cs/configs?dataId=ready&group=READY") == b"yes":
-                    self.ask("DELETE", "/nacos/v1/cs/configs?dataId=ready&group=READY")
+                self.request("POST", "/nacos/v1/cs/configs", b"dataId=ready&group=READY&content=yes")
+                if self.request("GET", "/nacos/v1/cs/configs?dataId=ready&group=READY") == b"yes":
+                    self.request("DELETE", "/nacos/v1/cs/configs?dataId=ready&group=READY")
                     return True
             except (OSError, RuntimeError):
                 pass
@@ -71,12 +73,12 @@ class Peer(server.Process):
         edge = "end-of-a-part"
         head = f'--{edge}\r\nContent-Disposition: form-data; name="file"; filename="all.data"\r\n\r\n'
         body = head.encode() + file.read_bytes() + f"\r\n--{edge}--\r\n".encode()
-        self.ask("POST", "/rnacos/api/console/transfer/import", body, f"multipart/form-data; boundary={edge}")
-        # The import goes on after the answer. Its records come back in another order each time.
+        self.request("POST", "/rnacos/api/console/transfer/import", body, f"multipart/form-data; boundary={edge}")
+        # The import continues after the response. Its records come back in another order each time.
         before, now = -1, 0
         while before != now or now < file.stat().st_size // 2:
             time.sleep(1)
-            before, now = now, len(self.ask("GET", f"/rnacos/backup?token={BACKUP_TOKEN}"))
+            before, now = now, len(self.request("GET", f"/rnacos/backup?token={BACKUP_TOKEN}"))
 
 
 def started(binary: Path, folder: Path, at: tuple[str, int] | None = None) -> Peer:
@@ -90,22 +92,22 @@ def started(binary: Path, folder: Path, at: tuple[str, int] | None = None) -> Pe
 
 def names(node: server.Server) -> dict[str, str]:
     """The names of all namespaces, by their ids."""
-    found = json.loads(node.ask("GET", "/v3/admin/core/namespace/list"))["data"]
+    found = json.loads(node.request("GET", "/v3/admin/core/namespace/list"))["data"]
     return {row["namespace"]: row["namespaceShowName"] for row in found}
 
 
 def history(node: server.Server) -> dict[str, Any]:
     """Each config with its attributes and its changes."""
     found: dict[str, Any] = {}
-    for namespace in json.loads(node.ask("GET", "/v3/admin/core/namespace/list"))["data"]:
+    for namespace in json.loads(node.request("GET", "/v3/admin/core/namespace/list"))["data"]:
         for row in pages(node, "/v3/admin/cs/config/list", namespaceId=namespace["namespace"]):
             key = {"namespaceId": row["namespaceId"], "groupName": row["groupName"], "dataId": row["dataId"]}
-            config = json.loads(node.ask("GET", "/v3/admin/cs/config", **key))["data"]
+            config = json.loads(node.request("GET", "/v3/admin/cs/config", **key))["data"]
             changes = pages(node, "/v3/admin/cs/history/list", **key)
             changes = [change for change in changes if change["publishType"] != "gray"]
             # The newest one is the import.
             ids = [change["id"] for change in changes[1:]]
-            rows = [json.loads(node.ask("GET", "/v3/admin/cs/history", nid=id, **key))["data"] for id in ids]
+            rows = [json.loads(node.request("GET", "/v3/admin/cs/history", nid=id, **key))["data"] for id in ids]
             found["/".join(key.values())] = {
                 "text": (config["content"], config["type"], config["desc"]),
                 "changes": [(row["opType"], row["content"], row["srcUser"], row["modifyTime"]) for row in rows],
@@ -116,14 +118,14 @@ def history(node: server.Server) -> dict[str, Any]:
 def pages(node: server.Server, path: str, **parameters: str) -> list[Any]:
     rows: list[Any] = []
     for number in range(1, 1000):
-        page = json.loads(node.ask("GET", path, pageNo=number, pageSize=100, **parameters))["data"]
+        page = json.loads(node.request("GET", path, pageNo=number, pageSize=100, **parameters))["data"]
         rows += page["pageItems"]
         if len(rows) >= page["totalCount"]:
             break
     return rows
 
 
-def there_and_back(binary: Path, peer_binary: Path, folder: Path) -> str:
+def round_trip(binary: Path, peer_binary: Path, folder: Path) -> str:
     with tarfile.open(SAMPLES) as samples:
         samples.extract("rnacos-transfer.data", folder, filter="data")
     for name in ("first", "second"):
@@ -143,7 +145,7 @@ def there_and_back(binary: Path, peer_binary: Path, folder: Path) -> str:
         must(left == ["variant beta of public/DEFAULT_GROUP/gateway-routes.json"], f"left out: {there['leftOut']}")
         peer.take(file)
 
-        # The token opens the route for backups.
+        # The token authorizes the backup route.
         back = run(binary, second, "import", "r-nacos", peer.url, "--remote-token", BACKUP_TOKEN).report
         must(back["leftOut"] == [] and back["differing"] == [], f"back: {back['leftOut']} {back['differing']}")
         must(names(first) == names(second), f"other namespaces: {names(first)} {names(second)}")
@@ -152,7 +154,7 @@ def there_and_back(binary: Path, peer_binary: Path, folder: Path) -> str:
         for name, config in wanted.items():
             must(config == found[name], f"{name} differs:\n{config}\n{found[name]}"[:3000])
 
-        # Its data folder must show the same: nothing is new, and nothing differs. Its SQLite file cannot be compared:
+        # Its data directory must have the same data. Its SQLite file cannot be compared:
         # r-nacos leaves out all that follows a large record, in an order that differs each time.
         peer.__exit__(None, None, None)
         again = run(binary, second, "import", "r-nacos", str(peer.folder / "db"), "--dry-run").report

@@ -13,7 +13,7 @@ GROUP = "DEFAULT_GROUP"
 
 
 class Refused(RuntimeError):
-    """A request got another status than 200, or no answer. Then the status is 0."""
+    """A request returned a status other than 200. The status is 0 if there was no response."""
 
     def __init__(self, request: str, status: int, body: str) -> None:
         super().__init__(f"{request[:600]}: {status} {body[:600]}")
@@ -25,7 +25,7 @@ class Registry:
 
     def __init__(self, url: str, user: str = "", password: str = "", major: int = 0) -> None:
         """`major` chooses the API: that of Nacos 1, 2 or 3. By default, the server's own version decides."""
-        # Of a cluster whose nodes are given with commas between them, this client asks the first.
+        # Uses the first URL of a comma-separated list.
         self.members = [member.rstrip("/").removesuffix("/nacos") for member in url.split(",")]
         self.url = self.members[0]
         self.user, self.password = user, password
@@ -39,7 +39,7 @@ class Registry:
         except Refused:
             return str(self.json("GET", "/v1/console/server/state")["version"])
 
-    def ask(self, method: str, path: str, headers: dict[str, str] | None = None, **parameters: Any) -> str:
+    def request(self, method: str, path: str, headers: dict[str, str] | None = None, **parameters: Any) -> str:
         """Returns the body. `path` is below /nacos, or a whole URL."""
         if self.user and time.monotonic() >= self.renewal:
             login = json.loads(self.send("POST", "/v1/auth/login", {}, username=self.user, password=self.password))
@@ -72,7 +72,7 @@ class Registry:
 
     def json(self, method: str, path: str, headers: dict[str, str] | None = None, **parameters: Any) -> Any:
         """Returns the JSON of the answer, without the envelope that some routes put around it."""
-        body = self.ask(method, path, headers, **parameters)
+        body = self.request(method, path, headers, **parameters)
         found = body if body in ("", "ok") else json.loads(body)
         if not (isinstance(found, dict) and "code" in found and "data" in found):
             return found
@@ -111,7 +111,7 @@ class Registry:
     def config(self, namespace: str, group: str, data_id: str, **more: Any) -> str | None:
         """The content that an application gets, if the config exists."""
         try:
-            return self.ask("GET", "/v1/cs/configs", tenant=tenant(namespace), group=group, dataId=data_id, **more)
+            return self.request("GET", "/v1/cs/configs", tenant=tenant(namespace), group=group, dataId=data_id, **more)
         except Refused as refusal:
             if refusal.status == 404:
                 return None

@@ -8,11 +8,11 @@ from pathlib import Path
 from commands import must
 from faults.relay import Relay
 from faults.scene import IP, until
-from nodes import Cluster, Said
+from nodes import Cluster, CommandOutput
 from registry import GROUP, Registry, wait
 from workload import SERVICE, Workload
 
-# Items that never change. With them, the deletions stay below the share at which `follow` waits.
+# Items that never change. With them, the deletions stay below the bulk deletion threshold of `follow`.
 CONSTANT_CONFIGS = 200
 CONSTANT_INSTANCES = 80
 INSTANCES_PER_SERVICE = 10
@@ -31,7 +31,7 @@ class RoundTrip:
         """Records an event, with the clock of the writes in a failure message."""
         self.timeline.append(f"{self.workload.elapsed_s()} s: {event}")
 
-    def rnacos(self, *words: str) -> Said:
+    def rnacos(self, *words: str) -> CommandOutput:
         """Runs a command. Exit code 1 is normal while both sides change."""
         if "status" not in words:
             self.note(" ".join(words[:2]))
@@ -40,7 +40,7 @@ class RoundTrip:
         self.conflicts += [line for line in said.out.splitlines() if "conflict" in line]
         return said
 
-    def copy(self, *words: str) -> Said:
+    def copy(self, *words: str) -> CommandOutput:
         """Runs an import or an export, and lets both sides diverge afterwards."""
         self.workload.separate(False)
         said = self.rnacos(*words)
@@ -60,7 +60,7 @@ class RoundTrip:
             service = SERVICE if port <= INSTANCES_PER_SERVICE else f"constant-{(port - 1) // INSTANCES_PER_SERVICE}"
             key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": service}
             # The port is closed, so the first pass of `follow` copies many failed health checks.
-            self.nacos.ask("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
+            self.nacos.request("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)
 
@@ -121,7 +121,7 @@ class RoundTrip:
         must(self.workload.failure is None, f"the workload has failed: {self.workload.failure}")
         said = self.copy(*export)
         must(said.code == 0, f"the last export has failed: {said}")
-        until("Nacos after the way back", lambda: self.workload.violations("Nacos", self.conflicts), [], 10)
+        until("Nacos after the rollback", lambda: self.workload.violations("Nacos", self.conflicts), [], 10)
         self.follow()
         for side in self.workload.sides:
             until(f"{side} after following again", lambda: self.workload.violations(side, self.conflicts), [], 90)  # noqa: B023

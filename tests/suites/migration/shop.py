@@ -1,4 +1,4 @@
-"""The applications of the company and what operators do to them. Each action is recorded in a timeline.
+"""The test applications and the operator actions on them. Each action is recorded in a timeline.
 
 Each framework has three providers, and a consumer on each side. An action concerns one provider of each framework.
 """
@@ -24,13 +24,13 @@ from timeline import LIMIT_SECONDS, NACOS, RNACOS, Change, Sample, Span, Timelin
 
 CONFIG = "switches.properties"
 SAMPLE_PAUSE_SECONDS = 0.2
-# A state lasts so long after a change that calls which come too late can be seen.
+# Time to wait after a change, so that late calls are detected.
 HOLD_SECONDS = LIMIT_SECONDS + 1.5
 
 
 @dataclass
 class Provider:
-    """What an operator sets belongs to the address, so it outlasts a move."""
+    """Operator overrides belong to the provider's address, so they survive its migration."""
 
     name: str
     port: int
@@ -112,16 +112,16 @@ class Shop:
         def start(team: Team) -> None:
             provider = team.providers[name]
             with self.changing(team, provider, f"{name} starts at {side}", side):
-                team.hosts[side].tell("provide", name, self.servers(side), provider.port)
+                team.hosts[side].send_command("provide", name, self.servers(side), provider.port)
                 provider.side = side
 
         self.each(start)
 
     def move(self, name: str, side: str) -> None:
-        """Restarts a provider with the address of that side. As usual, it serves on for a while after it has left."""
+        """Restarts a provider with the registry `side`. It keeps serving for a while after it has deregistered."""
         old = NACOS if side == RNACOS else RNACOS
         if self.nacos.major == 1:
-            # Nacos 1 forgets edits when an application restarts, so nobody can expect a move to keep them.
+            # Nacos 1 forgets edits when an application restarts, so a migration need not keep them.
             self.edit(name, old, enabled=True)
             self.hold()
             self.edit(name, old, weight=1.0)
@@ -130,12 +130,12 @@ class Shop:
         def leave(team: Team) -> None:
             provider = team.providers[name]
             with self.changing(team, provider, f"{name} leaves {old}", old):
-                team.hosts[old].tell("leave", name)
+                team.hosts[old].send_command("leave", name)
                 provider.side = None
 
         self.each(leave)
         self.hold()
-        self.each(lambda team: team.hosts[old].tell("stop", name))
+        self.each(lambda team: team.hosts[old].send_command("stop", name))
         self.start(name, side)
 
     def edit(self, name: str, side: str, weight: float | None = None, enabled: bool | None = None) -> None:
@@ -162,7 +162,7 @@ class Shop:
         self.timeline.changes[CONFIG].append(Change(f"a publish in {side}", side, began, time.time(), content))
 
     def kill_leader(self) -> None:
-        """The node stays away until another one leads, and has had the time to take over."""
+        """The node stays down until a new leader has had time to take over."""
         with self.restarting("the leader"):
             leader = self.here.leader()
             if not leader:
@@ -201,7 +201,7 @@ class Shop:
         self.note(f"the restart of {what} is over")
 
     def settle(self, within: float) -> None:
-        """Waits until both sides are right. If they do not get so, the verdict says it."""
+        """Waits until both registries return the expected data. A timeout is reported by the final check."""
         since = time.time()
         while not self.timeline.is_settled(since) and time.time() < since + within:
             time.sleep(0.1)
@@ -222,7 +222,7 @@ class Shop:
 
     @contextmanager
     def watched(self) -> Iterator[None]:
-        """During the block, threads keep asking both sides through the routes of applications."""
+        """During the block, threads poll both registries through the client API."""
         over = threading.Event()
 
         def watch(side: str) -> None:
@@ -233,7 +233,7 @@ class Shop:
                     self.timeline.samples[side, subject].append(Sample(asked, time.time(), value))
 
         subjects = list(self.timeline.changes)
-        # What was before is not judged, but its result must hold.
+        # Earlier changes are not checked, but their result must persist.
         for changes in self.timeline.changes.values():
             changes[:] = [Change("the start", "", time.time(), time.time(), changes[-1].value)]
         with ThreadPoolExecutor() as threads:

@@ -1,4 +1,4 @@
-"""What was done during the traffic, what consumers got meanwhile, and the verdict on it.
+"""Records the actions under traffic and the responses that consumers received, and checks them.
 
 A subject is a service or a config. Its value is what an application gets for it, and must be the same on both sides.
 All times are those of the wall clock, which the JVMs share.
@@ -20,7 +20,7 @@ NACOS, RNACOS = "Nacos", "rnacos"
 
 @dataclass
 class Change:
-    """It was made at `side`, between `began` and `done`."""
+    """A change made at `side` between `began` and `done`."""
 
     what: str
     side: str
@@ -45,7 +45,7 @@ class Span:
 
 @dataclass
 class Timeline:
-    # Subjects whose changes at Nacos the follower finds only in complete lists.
+    # Subjects whose changes at Nacos the sync task finds only in complete lists.
     polled: set[str]
     # By subject.
     changes: dict[str, list[Change]] = field(default_factory=lambda: defaultdict(list))
@@ -53,7 +53,7 @@ class Timeline:
     samples: dict[tuple[str, str], list[Sample]] = field(default_factory=lambda: defaultdict(list))
     # By port: when its provider was offline or deregistered.
     absences: dict[int, list[Span]] = field(default_factory=lambda: defaultdict(list))
-    # Each lasts until both sides are right again.
+    # Each span lasts until both registries return correct data again.
     restarts: list[Span] = field(default_factory=list)
 
     def is_settled(self, since: float) -> bool:
@@ -64,7 +64,7 @@ class Timeline:
     def is_restart(self, began: float, ended: float) -> bool:
         return any(span.began <= ended and began <= span.ended for span in self.restarts)
 
-    def judge_changes(self, findings: Findings) -> None:
+    def check_changes(self, findings: Findings) -> None:
         """Each change arrives in time on both sides, and then stays."""
         delays: dict[str, list[float]] = defaultdict(list)
         for (side, subject), samples in self.samples.items():
@@ -84,20 +84,20 @@ class Timeline:
                     if change.side not in ("", side):
                         delays[f"changes of {subject} from {change.side} to {side}"].append(delay)
                 later = [sample for sample in seen if sample.asked > arrival.asked]
-                self.judge_relapses(f"{what} was {change.value}", change.value, later, findings)
+                self.check_regressions(f"{what} was {change.value}", change.value, later, findings)
         for what, all in sorted(delays.items()):
             findings.figure(
                 "move", f"{len(all)} {what}: median {statistics.median(all):.1f} s, at most {max(all):.1f} s"
             )
 
-    def judge_relapses(self, what: str, right: object, samples: list[Sample], findings: Findings) -> None:
+    def check_regressions(self, what: str, right: object, samples: list[Sample], findings: Findings) -> None:
         calm = [sample for sample in samples if not self.is_restart(sample.asked, sample.answered)]
         for value, group in groupby(calm, lambda sample: sample.value):
             wrong = list(group)
             when = f"from {clock(wrong[0].asked)} to {clock(wrong[-1].answered)}"
             findings.expect(value == right, f"{what}, but {value} {when}")
 
-    def judge_calls(self, consumer: str, side: str, calls: list[Call], findings: Findings) -> None:
+    def check_calls(self, consumer: str, side: str, calls: list[Call], findings: Findings) -> None:
         """No call fails, and none reaches a provider that has been offline for longer than the limit."""
         failed = [call for call in calls if not call.result.isdigit()]
         excused = self.first_after_restarts(failed) if side == NACOS else []

@@ -1,4 +1,4 @@
-"""The applications of a move: follow, move under traffic, finish, and go back."""
+"""Migrates applications: start the sync, switch over under traffic, finish, and roll back."""
 
 import itertools
 import time
@@ -30,9 +30,9 @@ def follow(shop: Shop, findings: Findings) -> None:
 
 
 def move(shop: Shop, seconds: int, restart: str | None, findings: Findings) -> None:
-    """Goes through the round again and again until the time is over, and judges what the consumers got."""
+    """Repeats the round of actions for `seconds`, and checks the responses that the consumers received."""
     until = time.monotonic() + seconds
-    actions = a_round(shop, restart)
+    actions = round_of_actions(shop, restart)
     if not restart:
         findings.figure("move", "the restart of Nacos is SKIPPED without --restart")
     done = 0
@@ -45,21 +45,21 @@ def move(shop: Shop, seconds: int, restart: str | None, findings: Findings) -> N
                 action()
                 shop.publish(side)
                 shop.hold()
-                expect_calm_status(shop, findings)
+                expect_clean_status(shop, findings)
                 done += 1
     finally:
         findings.figure("move", f"{done} actions in {seconds} s; a round has {len(actions)}")
         judge(shop, findings)
 
 
-def a_round(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
-    """It begins and ends with all providers online at Nacos. At least one of them can always be called."""
+def round_of_actions(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
+    """A round begins and ends with all providers online at Nacos. At least one of them can always be called."""
     edit, move = shop.edit, shop.move
     return [
         partial(edit, "a", NACOS, weight=3.0),
         partial(edit, "a", RNACOS, enabled=False),
         partial(edit, "a", NACOS, enabled=True),
-        # Consumers here have only copies.
+        # Consumers of rnacos see only synced instances.
         shop.kill_leader,
         partial(move, "a", RNACOS),
         # Nacos keeps what its console has set for the copy, which must not hide later changes.
@@ -74,7 +74,7 @@ def a_round(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
         partial(edit, "c", RNACOS, weight=4.0),
         partial(move, "c", RNACOS),
         partial(edit, "c", NACOS, enabled=False),
-        # Consumers there have only copies.
+        # Consumers of Nacos see only synced instances.
         shop.kill_leader,
         partial(edit, "c", NACOS, enabled=True),
         partial(edit, "b", RNACOS, weight=5.0),
@@ -89,8 +89,8 @@ def a_round(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
     ]
 
 
-def expect_calm_status(shop: Shop, findings: Findings) -> None:
-    """The follower raises no false alarm."""
+def expect_clean_status(shop: Shop, findings: Findings) -> None:
+    """The sync status reports no false differences."""
     status = shop.here.api.json("GET", "/v3/console/rnacos/follow")
     shop.note(f"status: {status}")
     named = status["differences"] + status["failures"]
@@ -100,22 +100,22 @@ def expect_calm_status(shop: Shop, findings: Findings) -> None:
 def judge(shop: Shop, findings: Findings) -> None:
     timeline = shop.timeline
     for span in timeline.restarts:
-        findings.figure("move", f"{span.what} was killed; all was right again after {span.ended - span.began:.1f} s")
-    timeline.judge_changes(findings)
+        findings.figure("move", f"{span.what} was killed; recovered after {span.ended - span.began:.1f} s")
+    timeline.check_changes(findings)
     for team, side in itertools.product(shop.teams, SIDES):
         calls = list(team.hosts[side].calls)
-        timeline.judge_calls(f"{team.framework.name} at {side}", side, calls, findings)
+        timeline.check_calls(f"{team.framework.name} at {side}", side, calls, findings)
 
 
 def finish(shop: Shop, findings: Findings) -> None:
-    """`finish` refuses while an application uses Nacos. Afterwards Nacos has no copies, and the calls here go on."""
+    """`finish` fails while an application uses Nacos. Afterwards Nacos has no copies, and calls still succeed."""
     began = time.time()
     said = shop.here.rnacos("follow", "finish")
     findings.expect(said.code != 0 and "stock" in said.out, f"finish, while applications use Nacos: {said}")
     for name, provider in shop.teams[0].providers.items():
         if not provider.enabled:
             shop.edit(name, RNACOS, enabled=True)
-    shop.each(lambda team: team.hosts[NACOS].tell("stop", "consumer"))
+    shop.each(lambda team: team.hosts[NACOS].send_command("stop", "consumer"))
     for name, provider in shop.teams[0].providers.items():
         if provider.side == NACOS:
             shop.move(name, RNACOS)
@@ -136,16 +136,16 @@ def finish(shop: Shop, findings: Findings) -> None:
     expect_calls(shop, RNACOS, began, findings)
 
 
-def go_back(shop: Shop, findings: Findings) -> None:
-    """After the finish, an export takes the changes along, and applications start with the old address."""
+def roll_back(shop: Shop, findings: Findings) -> None:
+    """After the finish, an export copies the changes back, and applications start with the old address."""
     shop.publish(RNACOS)
     shop.here.api.json("DELETE", "/v3/admin/cs/config", None, **shop.here.api.config_key(*REVISED))
     options = ("--policy", "overwrite", "--prune", "--without-users")
     said = shop.here.rnacos("export", "nacos", shop.nacos.url, *options, remote=shop.nacos)
-    findings.expect(said.code == 0, f"the export on the way back: {said}")
+    findings.expect(said.code == 0, f"the rollback export: {said}")
     wait("the changed config at Nacos", lambda: shop.read(NACOS, CONFIG) == shop.read(RNACOS, CONFIG))
     wait("the deletion at Nacos", lambda: shop.nacos.config(*REVISED) is None)
-    shop.each(lambda team: team.hosts[RNACOS].tell("stop", "consumer"))
+    shop.each(lambda team: team.hosts[RNACOS].send_command("stop", "consumer"))
     shop.open_hosts(NACOS)
     shop.move("a", NACOS)
     for team in shop.teams:
@@ -160,7 +160,7 @@ def go_back(shop: Shop, findings: Findings) -> None:
 
 
 def consume(shop: Shop, side: str) -> None:
-    shop.each(lambda team: team.hosts[side].tell("consume", "consumer", shop.servers(side)))
+    shop.each(lambda team: team.hosts[side].send_command("consume", "consumer", shop.servers(side)))
     # The first call of Spring starts its load balancer, which takes long.
     wait(f"the first calls at {side}", lambda: all(team.hosts[side].calls for team in shop.teams), within=180)
 
@@ -171,7 +171,7 @@ def differences(shop: Shop, side: str) -> list[str]:
 
 
 def expect_calls(shop: Shop, side: str, since: float, findings: Findings) -> None:
-    """The consumers of this side call on, and none of their calls has failed since that time."""
+    """The consumers of this side keep calling, and none of their calls has failed since that time."""
 
     def results(team: Team, since: float) -> list[str]:
         return [call.result for call in team.hosts[side].calls if call.began > since]

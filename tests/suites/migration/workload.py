@@ -44,15 +44,15 @@ class Item:
         instance |= {"ip": IP, "port": self.port, "clusterName": "DEFAULT", "ephemeral": False}
         if not self.port and value is None:
             key = side.config_key(namespace, GROUP, self.name)
-            side.ask("DELETE", side.route("/cs/configs", "/admin/cs/config"), **key)
+            side.request("DELETE", side.route("/cs/configs", "/admin/cs/config"), **key)
         elif not self.port:
             side.publish(namespace, GROUP, self.name, str(value))
         elif value is None:
-            side.ask("DELETE", "/v1/ns/instance", **instance)
+            side.request("DELETE", "/v1/ns/instance", **instance)
         elif exists:
             side.edit(namespace, SERVICE, "DEFAULT", self.port, weight=value)
         else:
-            side.ask("POST", "/v1/ns/instance", **instance, weight=value)
+            side.request("POST", "/v1/ns/instance", **instance, weight=value)
 
 
 class Workload(threading.Thread):
@@ -64,7 +64,7 @@ class Workload(threading.Thread):
         self.items: list[Item] = []
         self.values = iter(range(2, 10_000))
         self.stopped = threading.Event()
-        # While nothing copies, a write to the stale side is certain to be a conflict. The lock guards the flag.
+        # While no sync is running, a write to the stale side is certain to be a conflict. The lock guards the flag.
         self.lock, self.is_separated = threading.Lock(), False
         self.failure: Exception | None = None
         # The names of the items that may currently not be deleted.
@@ -138,7 +138,7 @@ class Workload(threading.Thread):
             if len(item.heads) > 1:
                 is_right = is_reported and value in item.heads
             else:
-                # A leader that is killed between a copy and its note makes the next edit a conflict.
+                # A leader crash between copying an item and saving its sync base makes the next edit a conflict.
                 is_right = [value] == item.heads or (is_reported and None not in (value, *item.heads))
             if not is_right:
                 reported = "a conflict" if is_reported else "no conflict"

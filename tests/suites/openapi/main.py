@@ -41,8 +41,8 @@ def main() -> None:
         # This instance sends no heartbeats. Its service is listed as lost 30 seconds after it has expired.
         timeouts = {"heart.beat.interval": 500, "heart.beat.timeout": 1000, "ip.delete.timeout": 1000}
         metadata = ",".join(f"preserved.{key}={value}" for key, value in timeouts.items())
-        server.ask("POST", "/v1/ns/instance", serviceName="cart", ip="10.0.0.7", port=80, metadata=metadata)
-        document = server.ask("GET", "/openapi.json")
+        server.request("POST", "/v1/ns/instance", serviceName="cart", ip="10.0.0.7", port=80, metadata=metadata)
+        document = server.request("GET", "/openapi.json")
         (directory / "openapi.json").write_text(document)
         generate(directory / "openapi.json", directory / PACKAGE)
         sys.path.insert(0, name)
@@ -50,12 +50,12 @@ def main() -> None:
         assert generated == described, f"the client has {generated} of {described} operations"
         print(f"ok: generated {generated} operations without a warning")
 
-        server.ask("POST", "/v3/auth/user", username="ann", password=PASSWORD)
-        server.ask("POST", "/v3/auth/role", username="ann", role="reviewer")
-        server.ask("POST", "/v3/auth/permission", role="reviewer", resource="public:*:*", action="rw")
+        server.request("POST", "/v3/auth/user", username="ann", password=PASSWORD)
+        server.request("POST", "/v3/auth/role", username="ann", role="reviewer")
+        server.request("POST", "/v3/auth/permission", role="reviewer", resource="public:*:*", action="rw")
         # This module imports the generated package.
         importlib.import_module("review").run(f"http://{HOST}:{server.port}/nacos", PASSWORD)
-        content = server.ask("GET", "/v1/cs/configs", group="shop", dataId="app.yaml")
+        content = server.request("GET", "/v1/cs/configs", group="shop", dataId="app.yaml")
         assert content == "timeout: 5", content
         print("ok: the approved content is published")
 

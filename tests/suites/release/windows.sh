@@ -1,4 +1,4 @@
-# The part of `run` that tries the program for Windows under Wine.
+# The part of `run` that tests the Windows binary under Wine.
 
 # Rust's standard library gets random numbers from a library of Windows 10 that Wine has only from version 9 on.
 prepare_wine() {
@@ -15,7 +15,7 @@ prepare_wine() {
   mv random.dll "$library"
 }
 
-# refuses TEXT COMMAND...: the command fails, and says this.
+# refuses TEXT COMMAND...: the command fails, and prints TEXT.
 refuses() {
   local said
   if said=$("${@:2}" 2>&1); then return 1; fi
@@ -48,7 +48,7 @@ windows() {
   "${rnacos[@]}" config push configs --dry-run | grep -q ' 0 new, 0 changed, 0 deleted, 1 unchanged'
   echo 'ok  Windows: config pull'
 
-  # A backup gets its name while it is open. `user` talks to the server through files.
+  # A backup is renamed while it is open. `user` talks to the server through files.
   "${rnacos[@]}" user add somebody >> "$scratch/log"
   "${rnacos[@]}" backup all.backup >> "$scratch/log"
   "${rnacos[@]}" restore all.backup --data-dir restored >> "$scratch/log"

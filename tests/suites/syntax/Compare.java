@@ -27,15 +27,15 @@ import org.yaml.snakeyaml.Yaml;
 import org.yaml.snakeyaml.constructor.SafeConstructor;
 
 /**
- * Edits texts at random, and compares the server's check with the parsers of applications. A text that they read and the
- * check refuses is a failure. Texts that only the check accepts are counted by the reason that they give.
+ * Mutates inputs at random, and compares the server's syntax check with application parsers. Rejecting an input that a
+ * parser accepts is a failure. Inputs that only the server accepts are counted by the parser's error.
  */
 public final class Compare {
   private static final int BATCH = 500;
   /** In the order of the server's Format::ALL. */
   private static final String[] FORMATS = {"json", "yaml", "toml", "xml", "properties"};
 
-  /** Limit for a text of a megabyte. */
+  /** Timeout for checking a 1 MB input. */
   private static final long LARGE_MS_MAX = 50;
 
   interface Parser {
@@ -107,7 +107,7 @@ public final class Compare {
     System.exit(wrong == 0 && code == 0 ? 0 : 1);
   }
 
-  /** The longest time that the server takes for a megabyte of one piece, again and again. */
+  /** The longest time that the server takes to check 1 MB of a repeated fragment. */
   private static long slowest(DataOutputStream texts, BufferedReader answers, int format, List<String> known) throws Exception {
     List<String> pieces = new ArrayList<>(List.of(PIECES));
     pieces.addAll(known);
@@ -116,7 +116,7 @@ public final class Compare {
     for (String piece : pieces) {
       String text = piece.repeat((1 << 20) / piece.length());
       long best = Long.MAX_VALUE;
-      // What else runs on the machine does not count.
+      // Filters out noise from other processes.
       for (int times = 0; times < 10 && best > 20; times++) {
         long begin = System.nanoTime();
         send(texts, format, text);
@@ -143,7 +143,7 @@ public final class Compare {
     return text.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r").replace("\t", "\\t");
   }
 
-  /** Why the application's parser refuses a text; null: it does not. */
+  /** The error of the application's parser, or null if it accepts the input. */
   private static String refusal(Parser parser, String text) {
     try {
       parser.parse(text);
@@ -151,7 +151,7 @@ public final class Compare {
     } catch (Exception | StackOverflowError error) {
       String message = error instanceof org.yaml.snakeyaml.error.MarkedYAMLException marked ? marked.getProblem() : error.getMessage();
       String first = String.valueOf(message).split("\n", 2)[0].replaceAll("(?<=not allowed: ).*", "_");
-      // Without the details of the text.
+      // Strips input-specific details.
       String kind = first.replaceAll("'[^']*'|\"[^\"]*\"|\\([^)]*\\)|[0-9]+|(?<=tag ).*", "_").replaceAll("[^ -~]", "_");
       return error.getClass().getSimpleName() + ": " + (kind.length() > 60 ? kind.substring(0, 60) : kind);
     }
@@ -199,7 +199,7 @@ public final class Compare {
 
   private static String edited(List<String> known, int format, Random random) {
     StringBuilder text = new StringBuilder(known.get(random.nextInt(known.size())));
-    // Most texts are short, so that the edits meet. Some lines of the other formats would not be a whole text.
+    // Most inputs are short, so that mutations interact. In the other formats, a few lines would not be a valid document.
     boolean isOfLines = FORMATS[format].equals("yaml") || FORMATS[format].equals("properties") || FORMATS[format].equals("toml");
     if (isOfLines && random.nextInt(4) > 0 && text.length() > 40) {
       int begin = text.lastIndexOf("\n", random.nextInt(text.length())) + 1;
@@ -216,7 +216,7 @@ public final class Compare {
         default -> text.insert(at, PIECES[random.nextInt(PIECES.length)]);
       }
     }
-    // Half a character is none.
+    // An unpaired surrogate is not a valid character.
     String whole = new String(text.toString().getBytes(StandardCharsets.UTF_8), StandardCharsets.UTF_8);
     return whole.isBlank() ? "x" : whole;
   }

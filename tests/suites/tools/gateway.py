@@ -2,7 +2,7 @@
 
 It pages through the summaries and reads each. Of those whose tools it can serve, it listens to the summary, and on a
 new latest version it reads the configs of the version. Credentials in tools that refer to a config are read from there.
-At last it subscribes to the service with the addresses.
+Finally it subscribes to the service with the addresses.
 """
 
 import asyncio
@@ -46,7 +46,7 @@ class Gateway:
         while number < pages:
             number += 1
             search = {"search": "blur", "dataId": "*mcp-versions.json", "group": SUMMARIES}
-            page = json.loads(self.server.ask("GET", "/v1/cs/configs", **search, pageNo=number, pageSize=PAGE))
+            page = json.loads(self.server.request("GET", "/v1/cs/configs", **search, pageNo=number, pageSize=PAGE))
             pages = page["pagesAvailable"]
             for found in page["pageItems"]:
                 await self.follow(found["dataId"])
@@ -54,10 +54,10 @@ class Gateway:
     async def follow(self, data_id: str) -> None:
         await self.take_summary(data_id, await self.read(SUMMARIES, data_id))
 
-        async def told(_tenant: str, _group: str, _data_id: str, content: str) -> None:
+        async def on_change(_tenant: str, _group: str, _data_id: str, content: str) -> None:
             await self.take_summary(data_id, content)
 
-        await self.configs.add_listener(data_id, SUMMARIES, told)
+        await self.configs.add_listener(data_id, SUMMARIES, on_change)
 
     async def take_summary(self, data_id: str, content: str) -> None:
         summary = json.loads(content)
@@ -75,12 +75,12 @@ class Gateway:
         self.changed.set()
 
     async def subscribe(self, route: dict[str, Any], service: dict[str, str]) -> None:
-        async def told(instances: list[Any]) -> None:
+        async def on_change(instances: list[Any]) -> None:
             route["addresses"] = sorted(f"{one.ip}:{one.port}" for one in instances)
             self.changed.set()
 
         named = {"service_name": service["serviceName"], "group_name": service["groupName"]}
-        await self.naming.subscribe(SubscribeServiceParam(**named, subscribe_callback=told))
+        await self.naming.subscribe(SubscribeServiceParam(**named, subscribe_callback=on_change))
 
     async def resolve(self, text: str) -> str:
         """Replaces `${GROUP/DATA_ID}` by the content of that config."""
@@ -93,7 +93,7 @@ class Gateway:
         return str(await self.configs.get_config(ConfigParam(data_id=data_id, group=group)))
 
     async def until(self, name: str, wanted: dict[str, Any]) -> dict[str, Any]:
-        """Waits until a route is as wanted. Returns what it is at last."""
+        """Waits until a route has the expected value. Returns the last value seen."""
         try:
             async with asyncio.timeout(20):
                 while any(self.routes.get(name, {}).get(key) != value for key, value in wanted.items()):
@@ -130,7 +130,7 @@ async def check(checks: Checks, server: Server, folder: Path) -> None:
     program = await NacosAIService.create_ai_service(settings)
     configs = await NacosConfigService.create_config_service(settings)
     naming = await NacosNamingService.create_naming_service(settings)
-    server.ask("POST", "/v1/cs/configs", dataId="maps-key", group="credentials", content='se"same')
+    server.request("POST", "/v1/cs/configs", dataId="maps-key", group="credentials", content='se"same')
     for name in NAMES:
         await program.release_mcp_server(release(name, "1.0.0", "ask"))
     gateway = Gateway(server, configs, naming)
@@ -152,5 +152,5 @@ async def check(checks: Checks, server: Server, folder: Path) -> None:
     for client in (configs, naming):
         await client.shutdown()
     for name in NAMES:
-        server.ask("DELETE", "/v3/admin/ai/mcp", mcpName=quote(name))
-    server.ask("DELETE", "/v1/cs/configs", dataId="maps-key", group="credentials")
+        server.request("DELETE", "/v3/admin/ai/mcp", mcpName=quote(name))
+    server.request("DELETE", "/v1/cs/configs", dataId="maps-key", group="credentials")

@@ -1,4 +1,4 @@
-"""Existing tools against a server of this repository; README.md beside this file tells which."""
+"""Tests third-party tools against rnacos; README.md lists them."""
 
 import argparse
 import asyncio

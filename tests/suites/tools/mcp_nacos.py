@@ -89,6 +89,6 @@ class Tools:
         for item in found["pageItems"]:
             await self.expect(entry | {"content": FIRST}, "nacos_get_config_history", **CONFIG, nid=int(item["id"]))
         # This tool needs the id of the config, which no other tool returns.
-        config = json.loads(self.server.ask("GET", "/v3/console/cs/config", **entry))["data"]
+        config = json.loads(self.server.request("GET", "/v3/console/cs/config", **entry))["data"]
         more = CONFIG | {"config_id": int(config["id"])}
         await self.expect(entry | {"content": FIRST}, "nacos_get_config_previous", **more)

@@ -14,7 +14,7 @@ CONTENT = "soup: 1\nname: 汤 'x' & + %\n"
 def check(checks: Checks, server: Server, program: Path, folder: Path) -> None:
     (folder / "menu.yaml").write_text(CONTENT)
     with Relay(server) as relay:
-        # Without host and port the tool asks a public server. Its folder for settings is that of the test.
+        # Without host and port the tool asks a public server. Its directory for settings is that of the test.
         command = [str(program), "--host", HOST, "--port", str(relay.server_port)]
         for name, value in (server.login or {"username": "nacos", "password": "nacos"}).items():
             command += [f"--{name}", value]
@@ -49,5 +49,5 @@ def check(checks: Checks, server: Server, program: Path, folder: Path) -> None:
         expect(["not found"], "skill-get", "tidy-up", "-o", "skills", code=1)
     installed = (folder / "skills/tidy-up/SKILL.md").read_text()
     checks.expect("nacos-cli: the skill that it has installed", "Sort files by type." in installed, True)
-    server.ask("DELETE", "/v3/admin/ai/skills", skillName="tidy-up")
-    server.ask("DELETE", "/v1/cs/configs", dataId="menu.yaml", group="KITCHEN")
+    server.request("DELETE", "/v3/admin/ai/skills", skillName="tidy-up")
+    server.request("DELETE", "/v1/cs/configs", dataId="menu.yaml", group="KITCHEN")

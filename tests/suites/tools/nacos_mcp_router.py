@@ -32,10 +32,10 @@ def forecast(city: str) -> str:
 
 mcp.run(transport="streamable-http")
 """
-# Where the router looks for its model, below the home folder.
+# Where the router looks for its model, below the home directory.
 MODEL = ".cache/chroma/onnx_models/all-MiniLM-L6-v2/onnx"
 # The router reads all servers when it starts, and then every 30 s.
-PATIENCE = 60
+TIMEOUT = 60
 
 
 async def check(checks: Checks, server: Server, python: Path, folder: Path) -> None:
@@ -48,7 +48,7 @@ async def check(checks: Checks, server: Server, python: Path, folder: Path) -> N
         "versionDetail": {"version": "1.0.0"},
         "remoteServerConfig": {"exportPath": "/mcp"},
     }
-    server.ask(
+    server.request(
         "POST",
         "/v3/admin/ai/mcp",
         serverSpecification=json.dumps(specification),
@@ -65,13 +65,13 @@ async def check(checks: Checks, server: Server, python: Path, folder: Path) -> N
         weather.kill()
         weather.wait()
     # The router writes the tools that it has found into the registry.
-    found = json.loads(server.ask("GET", "/v3/admin/ai/mcp", mcpName="weather"))["data"]
+    found = json.loads(server.request("GET", "/v3/admin/ai/mcp", mcpName="weather"))["data"]
     checks.expect("nacos-mcp-router: tools in the registry", found["toolSpec"]["tools"], [{"name": "forecast"}])
-    server.ask("DELETE", "/v3/admin/ai/mcp", mcpName="weather")
+    server.request("DELETE", "/v3/admin/ai/mcp", mcpName="weather")
 
 
 def wait_for(port: int, process: subprocess.Popen[bytes]) -> None:
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while True:
         try:
             socket.create_connection((HOST, port), 1).close()
@@ -104,7 +104,7 @@ async def use(checks: Checks, server: Server, relay: Relay, python: Path, folder
                 said = (await client.call_tool(tool, arguments)).content[0]
                 return said.text if isinstance(said, TextContent) else str(said)
 
-            deadline, found = time.monotonic() + PATIENCE, ""
+            deadline, found = time.monotonic() + TIMEOUT, ""
             while '"name": "weather"' not in found and time.monotonic() < deadline:
                 found = await call("search_mcp_server", task_description="the weather", key_words="Weather of any")
                 await asyncio.sleep(0.5)

@@ -33,7 +33,7 @@ MD5 = hashlib.md5(THIRD.encode()).hexdigest()
 
 def publish(server: Server, data_id: str, content: str, **more: str) -> None:
     more = {"tenant": "shop", "group": "TILLS", "type": "yaml"} | more
-    server.ask("POST", "/v1/cs/configs", dataId=data_id, content=content, **more)
+    server.request("POST", "/v1/cs/configs", dataId=data_id, content=content, **more)
 
 
 async def ignore(*_: Any) -> None:
@@ -72,7 +72,7 @@ class Application:
 
 
 async def check(checks: Checks, server: Server, python: Path, folder: Path) -> None:
-    server.ask(
+    server.request(
         "POST", "/v1/console/namespaces", customNamespaceId="shop", namespaceName="Shop 店", namespaceDesc="tills"
     )
     publish(server, "app.yaml", FIRST)

@@ -37,7 +37,7 @@ class Registry:
             "namespaceId": namespace,
             "ephemeral": False,
         }
-        self.server.ask(method, "/v1/ns/instance", **name, ip=HOST, port=exporter.server_port, **more)
+        self.server.request(method, "/v1/ns/instance", **name, ip=HOST, port=exporter.server_port, **more)
 
 
 def jobs(server: Server, relay: Relay) -> list[dict[str, Any]]:
@@ -45,10 +45,10 @@ def jobs(server: Server, relay: Relay) -> list[dict[str, Any]]:
     ways: dict[str, dict[str, Any]] = {"password": {}}
     if server.login:
         reader = {"username": "prometheus", "password": PASSWORD}
-        server.ask("POST", "/v1/auth/users", **reader)
-        server.ask("POST", "/v1/auth/roles", username="prometheus", role="scraper")
-        server.ask("POST", "/v1/auth/permissions", role="scraper", resource="mall:*:naming/*", action="r")
-        made = server.ask("POST", "/v3/console/rnacos/access/tokens", name="prometheus", role="scraper", days=1)
+        server.request("POST", "/v1/auth/users", **reader)
+        server.request("POST", "/v1/auth/roles", username="prometheus", role="scraper")
+        server.request("POST", "/v1/auth/permissions", role="scraper", resource="mall:*:naming/*", action="r")
+        made = server.request("POST", "/v3/console/rnacos/access/tokens", name="prometheus", role="scraper", days=1)
         token = json.loads(made)["data"]["token"]
         ways = {"password": {"basic_auth": reader}, "token": {"authorization": {"credentials": token}}}
     paths = {
@@ -100,7 +100,7 @@ def check(checks: Checks, server: Server, prometheus: Path, folder: Path) -> Non
 
 def find(checks: Checks, server: Server, prometheus: Path, folder: Path, exporters: list[Web]) -> None:
     registry = Registry(server)
-    server.ask("POST", "/v1/console/namespaces", customNamespaceId="mall", namespaceName="Mall")
+    server.request("POST", "/v1/console/namespaces", customNamespaceId="mall", namespaceName="Mall")
     plain, odd, sick, disabled, other, public, gone, late = exporters
     metadata = {"env": "prod", "a-b.c": "x  y", "名": "店 \"q\" 'r' \\ €\n{}", "1st": "one", "empty": ""}
     registry.change("POST", "bakery", plain, "mall")
@@ -153,7 +153,7 @@ def find(checks: Checks, server: Server, prometheus: Path, folder: Path, exporte
 
 
 def expect(checks: Checks, process: Process, port: int, when: str, wanted: dict[str, Any], relay: Relay) -> None:
-    """Waits until the targets are as expected. After the time limit it reports the differences."""
+    """Waits until the targets are as expected. After the timeout it reports the differences."""
     deadline = time.monotonic() + WITHIN
     found: dict[str, Any] = {}
     while time.monotonic() < deadline:

@@ -22,7 +22,7 @@ def check(checks: Checks, server: Server) -> None:
 
 
 def set_up(checks: Checks, server: Server) -> None:
-    """Makes the administrator, logs in and makes a namespace. Such scripts run again at each deployment."""
+    """Creates the administrator, logs in and creates a namespace. Such scripts run again at each deployment."""
     if server.login:
         connection = http.client.HTTPConnection(HOST, server.port, timeout=10)
         form = urllib.parse.urlencode({"username": "nacos", "password": PASSWORD})
@@ -32,26 +32,26 @@ def set_up(checks: Checks, server: Server) -> None:
         said = json.loads(answer.read())
         connection.close()
         checks.expect("set-up: there is an administrator", said, {"code": 409})
-        old = json.loads(server.ask("POST", "/v1/auth/login", **server.login))
+        old = json.loads(server.request("POST", "/v1/auth/login", **server.login))
         checks.expect("set-up: login by v1", bool(old["accessToken"]), True)
     fields = {"customNamespaceId": NAMESPACE, "namespaceName": "Backup", "namespaceDesc": ""}
-    checks.expect("set-up: namespace", server.ask("POST", "/v1/console/namespaces", **fields), "true")
-    found = json.loads(server.ask("GET", "/v1/console/namespaces"))["data"]
+    checks.expect("set-up: namespace", server.request("POST", "/v1/console/namespaces", **fields), "true")
+    found = json.loads(server.request("GET", "/v1/console/namespaces"))["data"]
     checks.expect("set-up: namespaces", NAMESPACE in [one["namespace"] for one in found], True)
 
 
 def save_configs(checks: Checks, server: Server) -> None:
-    """Asks for one page with everything, then for each text."""
+    """Lists all configs in one page, then reads the content of each."""
     texts = {f"app{number:04}.yaml": f"number: {number}\n" for number in range(MANY)}
     for name, text in texts.items():
-        server.ask("POST", "/v1/cs/configs", dataId=name, group="G", tenant=NAMESPACE, content=text, type="yaml")
+        server.request("POST", "/v1/cs/configs", dataId=name, group="G", tenant=NAMESPACE, content=text, type="yaml")
     everything: Fields = {"dataId": "", "group": "", "appName": "", "config_tags": "", "pageNo": 1, "pageSize": 10_000}
     for search in ("accurate", "blur"):
-        page = json.loads(server.ask("GET", "/v1/cs/configs", search=search, tenant=NAMESPACE, **everything))
+        page = json.loads(server.request("GET", "/v1/cs/configs", search=search, tenant=NAMESPACE, **everything))
         found = {item["dataId"]: item["content"] for item in page["pageItems"]}
         checks.expect(f"backup: {search}, total", page["totalCount"], MANY)
         checks.expect(f"backup: {search}, all configs", found == texts, True)
-    saved = {name: server.ask("GET", "/v1/cs/configs", dataId=name, group="G", tenant=NAMESPACE) for name in texts}
+    saved = {name: server.request("GET", "/v1/cs/configs", dataId=name, group="G", tenant=NAMESPACE) for name in texts}
     checks.expect("backup: texts", saved == texts, True)
 
 
@@ -60,12 +60,12 @@ def copy_services(checks: Checks, server: Server) -> None:
     names = [f"shop{number:04}" for number in range(MANY)]
     for number, name in enumerate(names):
         place: Fields = {"serviceName": name, "ip": HOST, "port": 1000 + number, "ephemeral": False}
-        server.ask("POST", "/v1/ns/instance", namespaceId=NAMESPACE, **place)
+        server.request("POST", "/v1/ns/instance", namespaceId=NAMESPACE, **place)
 
     def listed(with_instances: bool) -> Any:
         everything: Fields = {"hasIpCount": True, "pageNo": 1, "pageSize": 1_000_000, "withInstances": with_instances}
         filters = {"serviceNameParam": "", "groupNameParam": "", "namespaceId": NAMESPACE}
-        return json.loads(server.ask("GET", "/v1/ns/catalog/services", **everything, **filters))
+        return json.loads(server.request("GET", "/v1/ns/catalog/services", **everything, **filters))
 
     plain = listed(False)
     checks.expect("sync: number of services", plain["count"], MANY)

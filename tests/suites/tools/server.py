@@ -17,7 +17,7 @@ from typing import Any, Self
 
 HOST = "127.0.0.1"
 PASSWORD = "correct horse"
-# These ports lie below the kernel's range for outgoing connections.
+# These ports are below the kernel's range for outgoing connections.
 PORTS = range(12000, 30000)
 # SDKs compute the gRPC port from the HTTP port.
 GRPC_OFFSET = 1000
@@ -49,7 +49,7 @@ def free_port() -> int:
 
 
 class Process:
-    """A child process that logs to a file, and ends together with the `with` block."""
+    """A child process that logs to a file, and stops when the `with` block exits."""
 
     def __init__(self, command: list[str], log: Path, environment: dict[str, str]) -> None:
         self.log = log
@@ -73,7 +73,7 @@ class Process:
 
 
 class Server(Process):
-    """A node with an empty data folder. Either all routes require a login, or none."""
+    """A node with an empty data directory. Either all routes require a login, or none."""
 
     def __init__(self, binary: Path, folder: Path, login: bool) -> None:
         self.port = free_port()
@@ -101,16 +101,16 @@ class Server(Process):
             self.must_run()
             try:
                 if self.login:
-                    self.token = json.loads(self.ask("POST", "/v3/auth/user/login", **self.login))["accessToken"]
-                self.ask("POST", "/v1/cs/configs", dataId="ready", group="READY", content="yes")
-                self.ask("DELETE", "/v1/cs/configs", dataId="ready", group="READY")
+                    self.token = json.loads(self.request("POST", "/v3/auth/user/login", **self.login))["accessToken"]
+                self.request("POST", "/v1/cs/configs", dataId="ready", group="READY", content="yes")
+                self.request("DELETE", "/v1/cs/configs", dataId="ready", group="READY")
                 return
             except (OSError, RuntimeError):
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.1)
 
-    def ask(self, method: str, path: str, **parameters: str | int | bool) -> str:
+    def request(self, method: str, path: str, **parameters: str | int | bool) -> str:
         """Sends a request and returns the body. Any status other than 200 raises an error."""
         fields = {name: str(value).lower() if isinstance(value, bool) else value for name, value in parameters.items()}
         if self.token:

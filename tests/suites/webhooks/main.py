@@ -1,4 +1,4 @@
-"""Webhooks of a real cluster against receivers of all kinds. The head of `run` says how to start it."""
+"""Tests the webhooks of a real cluster with several kinds of receivers. See `run` for usage."""
 
 import argparse
 import io
@@ -109,7 +109,7 @@ class Node:
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen([self.server], env=self.env, cwd=self.folder, stdout=log, stderr=log)
 
-    def ask(self, method, path, form=None, body=None, kind=None, timeout=60):
+    def request(self, method, path, form=None, body=None, kind=None, timeout=60):
         data = body if body is not None else urllib.parse.urlencode(form).encode() if form else None
         request = urllib.request.Request(f"http://127.0.0.1:{self.http}{path}", data=data, method=method)
         if kind:
@@ -118,11 +118,11 @@ class Node:
             return answer.read().decode()
 
     def data(self, *arguments, **more):
-        return json.loads(self.ask(*arguments, **more))["data"]
+        return json.loads(self.request(*arguments, **more))["data"]
 
     def leads(self):
         try:
-            return json.loads(self.ask("GET", "/nacos/v1/raft/metrics", timeout=2))["state"] == "Leader"
+            return json.loads(self.request("GET", "/nacos/v1/raft/metrics", timeout=2))["state"] == "Leader"
         except (OSError, urllib.error.URLError):
             return False
 
@@ -153,7 +153,7 @@ def free_ports(count):
 def publish(node, name, text):
     begun = time.monotonic()
     form = {"dataId": name, "groupName": "g", "content": text}
-    node.ask("POST", "/nacos/v3/admin/cs/config", form=form)
+    node.request("POST", "/nacos/v3/admin/cs/config", form=form)
     return time.monotonic() - begun
 
 
@@ -161,7 +161,7 @@ def latency_ms(node, prefix):
     times = []
     for number in range(PUBLISHED):
         if number % 50 == 0:
-            # Messages leave when nothing has happened for a moment, so some are under way during the next writes.
+            # Deliveries are debounced, so some are in flight during the next writes.
             time.sleep(1.2)
         times.append(publish(node, f"{prefix}{number % 50}", f"{number}"))
     times.sort()
@@ -176,17 +176,17 @@ def import_configs(node):
     head = b'--b\r\nContent-Disposition: form-data; name="file"; filename="a.zip"\r\n\r\n'
     body = head + file.getvalue() + b"\r\n--b--\r\n"
     path = "/nacos/v3/admin/cs/config/import?namespaceId=public"
-    node.ask("POST", path, body=body, kind="multipart/form-data; boundary=b", timeout=600)
+    node.request("POST", path, body=body, kind="multipart/form-data; boundary=b", timeout=600)
 
 
 def check(receiver, mood, wanted):
-    """At least once, and in order for each config."""
+    """Checks that each change is delivered at least once, and in order for each config."""
     found = {target for target, _ in receiver.targets}
     missing = wanted - found
     last = {}
     for target, number in receiver.targets:
         if last.get(target, -1) > number:
-            raise SystemExit(f"FAILED: {mood}: {target} came in another order")
+            raise SystemExit(f"FAILED: {mood}: {target} arrived out of order")
         last[target] = number
     if missing or receiver.mistakes:
         raise SystemExit(f"FAILED: {mood}: {len(missing)} configs missing, signatures {receiver.mistakes[:3]}")
@@ -221,7 +221,7 @@ def main():
 def add_receivers(node):
     receivers = {mood: Receiver(mood) for mood in MOODS}
     for mood, receiver in receivers.items():
-        # The secret is known only after the hook was added, and until then nobody sends.
+        # The secret is known only after the hook was added, and nothing is sent before that.
         made = node.data("POST", f"{CONSOLE}/webhooks", form={"url": receiver.url, "name": mood})
         receiver.secret = made["secret"]
     return receivers
@@ -232,11 +232,11 @@ def compare_writers(node):
     alone, told, receivers = [], [], {}
     for _ in range(ROUNDS):
         for number in range(1, len(receivers) + 1):
-            node.ask("DELETE", f"{CONSOLE}/webhooks?number={number}")
+            node.request("DELETE", f"{CONSOLE}/webhooks?number={number}")
         alone.append(latency_ms(node, "alone"))
         receivers = add_receivers(node)
         told.append(latency_ms(node, "told"))
-    # What else runs on the machine does not count.
+    # Filters out noise from other processes.
     alone, told = min(alone), min(told)
     print(f"publishing without webhooks: median {alone[0]:.1f} ms, p95 {alone[1]:.1f} ms")
     print(f"with five receivers:         median {told[0]:.1f} ms, p95 {told[1]:.1f} ms")
@@ -246,7 +246,7 @@ def compare_writers(node):
 
 
 def run(nodes):
-    until("feature level 4", lambda: "rnacos_feature_level 4" in nodes[0].ask("GET", "/metrics"))
+    until("feature level 4", lambda: "rnacos_feature_level 4" in nodes[0].request("GET", "/metrics"))
     latency_ms(nodes[0], "warm")
     receivers = compare_writers(nodes[0])
     until("a message to each receiver", lambda: all(receiver.requests for receiver in receivers.values()))
@@ -261,10 +261,10 @@ def run(nodes):
     wanted |= {f"public:g:config/told{number}" for number in range(50)}
     for receiver in receivers.values():
         receiver.mood = "accepts"
-    # Nobody waits for the next attempt.
+    # Avoids waiting for the next retry.
     resume = f"{CONSOLE}/webhooks/resume"
     for number in range(1, len(MOODS) + 1):
-        until("sending again", lambda number=number: others[0].ask("POST", resume, form={"number": number}))
+        until("sending again", lambda number=number: others[0].request("POST", resume, form={"number": number}))
     for mood, receiver in receivers.items():
         until(f"all changes at the receiver that {mood}", lambda r=receiver: wanted <= {t for t, _ in r.targets}, 180)
         check(receiver, mood, wanted)

@@ -11,7 +11,7 @@ import org.apache.dubbo.config.bootstrap.DubboBootstrap;
 import org.apache.dubbo.rpc.model.FrameworkModel;
 
 /**
- * Providers and consumers with Dubbo, each in a framework model of its own. A provider registers twice, as Dubbo does
+ * Providers and consumers with Dubbo, each in its own framework model. A provider registers twice, as Dubbo does
  * by default: as the application {@code prices}, and by the name of its interface.
  */
 public final class DubboHost extends Host {

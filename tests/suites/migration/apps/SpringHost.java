@@ -16,7 +16,7 @@ import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.client.RestTemplate;
 
-/** Providers and consumers of the service {@code stock} with Spring Cloud Alibaba, each in a context of its own. */
+/** Providers and consumers of the service {@code stock} with Spring Cloud Alibaba, each in its own context. */
 public final class SpringHost extends Host {
     public static void main(String[] arguments) {
         new SpringHost().serve();

@@ -14,7 +14,7 @@ from mock.configs import Config, ConfigKey
 from mock.naming import Service, ServiceKey
 from mock.serving import Mock
 from mock.versions import Version
-from nodes import Said
+from nodes import CommandOutput
 from registry import Registry, wait
 
 COMMAND_TIMEOUT_S = 120
@@ -51,7 +51,7 @@ class Remote:
 
     def register(self, name: str, ip: str, **more: Any) -> None:
         """Registers a persistent instance. `name` is "namespace/group/service"."""
-        self.api.ask("POST", "/v1/ns/instance", **service_parameters(name), ip=ip, port=80, ephemeral=False, **more)
+        self.api.request("POST", "/v1/ns/instance", **service_parameters(name), ip=ip, port=80, ephemeral=False, **more)
 
     def service(self, name: str) -> Service:
         return self.nacos.naming.services[ServiceKey(*name.split("/"))]
@@ -90,17 +90,17 @@ class Fixture:
 
         def is_ready() -> bool:
             process.must_run()
-            api.ask("GET", "/v2/console/health/readiness")
+            api.request("GET", "/v2/console/health/readiness")
             # A new node raises its feature level shortly after it is ready.
             levels = re.findall(
-                r"^rnacos_feature_level(?:_known)? (\d+)$", api.ask("GET", f"{api.url}/metrics"), re.MULTILINE
+                r"^rnacos_feature_level(?:_known)? (\d+)$", api.request("GET", f"{api.url}/metrics"), re.MULTILINE
             )
             return len(set(levels)) == 1
 
         wait("the start of the node", is_ready, pause=0.05)
         return api
 
-    def run(self, *words: str, code: int | None = 0) -> Said:
+    def run(self, *words: str, code: int | None = 0) -> CommandOutput:
         """Runs a command that must exit with `code`; None accepts any. The command sees all earlier registrations."""
         wait("the instance lists", lambda: all(remote.has_current_lists() for remote in self.remotes), pause=0.05)
         done = subprocess.run(
@@ -112,7 +112,7 @@ class Fixture:
             text=True,
             timeout=COMMAND_TIMEOUT_S,
         )
-        said = Said(done.returncode, done.stdout, done.stderr)
+        said = CommandOutput(done.returncode, done.stdout, done.stderr)
         must(code in (None, said.code), f"rnacos {' '.join(words)}: expected exit code {code}, got {said}")
         return said
 
@@ -121,7 +121,7 @@ class Fixture:
         said = self.run(*words, "--url", self.remote.url, code=code)
         return said.out + (said.errors if code else "")
 
-    def on_node(self, *words: str, code: int | None = 0) -> Said:
+    def on_node(self, *words: str, code: int | None = 0) -> CommandOutput:
         _ = self.node
         return self.run(*words, code=code)
 

@@ -15,7 +15,7 @@ from .fixture import Case, Fixture
 
 CASES = remote_commands.CASES | transfers.CASES
 NAMES = [case.__name__ for case in CASES]
-# More workers would take CPU time from the scenes, which run at the same time and have deadlines.
+# More workers would take CPU time from the scenarios, which run at the same time and have deadlines.
 WORKERS = 2
 
 

@@ -71,9 +71,9 @@ def fill(remote: Remote) -> None:
     selector = {"type": "label", "expression": "CONSUMER.label.site = PROVIDER.label.site"}
     settings: dict[str, Any] = {"protectThreshold": 0.5, "metadata": {"team": "a"}, "selector": selector}
     path = "/v3/admin/ns/service" if api.major == 3 else "/v2/ns/service"
-    api.ask("POST", path, **service_parameters("dev/g/cart"), **settings, ephemeral=False)
+    api.request("POST", path, **service_parameters("dev/g/cart"), **settings, ephemeral=False)
     # Applications register here later.
-    api.ask("POST", path, **service_parameters("dev/g/shop"), **settings, ephemeral=True)
+    api.request("POST", path, **service_parameters("dev/g/shop"), **settings, ephemeral=True)
     http = {"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 204}
     clusters: dict[str, dict[str, Any]] = {"DEFAULT": http, "east": {"type": "NONE"}}
     for number, (cluster, checker) in enumerate(clusters.items()):
@@ -165,9 +165,9 @@ def implicit_namespaces_are_imported_and_exported(fixture: Fixture) -> None:
     created = items(fixture.report("import", "nacos", remote.url), "created")
     must_equal("created for the rest", created, ["instance 127.0.0.2:80 of edge/g/Outer$Api", "namespace edge"])
 
-    fixture.node.ask("POST", "/v1/cs/configs", tenant="later", group="g", dataId="b", content="2")
+    fixture.node.request("POST", "/v1/cs/configs", tenant="later", group="g", dataId="b", content="2")
     service = service_parameters("other/DEFAULT_GROUP/db")
-    fixture.node.ask("POST", "/v1/ns/instance", **service, ip="127.0.0.3", port=1, ephemeral=False)
+    fixture.node.request("POST", "/v1/ns/instance", **service, ip="127.0.0.3", port=1, ephemeral=False)
     created = items(fixture.report("export", "nacos", remote.url), "created")
     must_contain(created, "config later/g/b", "instance 127.0.0.3:1 of other/DEFAULT_GROUP/db")
 
@@ -177,10 +177,10 @@ def exported_instance_replaces_operator_override(fixture: Fixture) -> None:
     change: dict[str, Any] = {**service_parameters("public/g/db"), "port": 80, "ephemeral": False, "weight": 5}
     for ip in addresses:
         remote.register("public/g/db", ip)
-    remote.api.ask("PUT", "/v1/ns/instance", **change, ip=addresses[0])
+    remote.api.request("PUT", "/v1/ns/instance", **change, ip=addresses[0])
     fixture.on_node("import", "nacos", remote.url)
     for ip in addresses:
-        must_equal("the response", fixture.node.ask("PUT", "/v1/ns/instance", **change, ip=ip, enabled=False), "ok")
+        must_equal("the response", fixture.node.request("PUT", "/v1/ns/instance", **change, ip=ip, enabled=False), "ok")
     export = ("export", "nacos", remote.url, *OVERWRITE)
     must_equal("the number of changes", len(items(fixture.report(*export), "changed")), 2)
     # The second instance gets no override, because an override would mask its later registrations.
@@ -198,8 +198,8 @@ def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None
     fixture.on_node("import", "nacos", remote.url)
     del configs.betas[remote.key("public/g/stopped-there")]
     remote.put("public/g/new-there", "1")
-    node.ask("DELETE", "/v1/cs/configs", group="g", dataId="deleted")
-    node.ask("DELETE", "/v1/cs/configs", group="g", dataId="stopped-here", beta=True)
+    node.request("DELETE", "/v1/cs/configs", group="g", dataId="deleted")
+    node.request("DELETE", "/v1/cs/configs", group="g", dataId="stopped-here", beta=True)
 
     export = ("export", "nacos", remote.url, *OVERWRITE)
     must_contain(
@@ -216,7 +216,7 @@ def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None
     must_equal("the configs after --prune", remaining, ["new-there", "stopped-here", "stopped-there"])
     must_equal("the beta versions after --prune", configs.betas, {})
 
-    node.ask("POST", "/v1/cs/configs", group="g", dataId="new-here", content="1")
+    node.request("POST", "/v1/cs/configs", group="g", dataId="new-here", content="1")
     import_, stopped = ("import", "nacos", remote.url), ["config public/g/stopped-there"]
     report = fixture.report(*import_)
     must_equal("kept", items(report, "kept"), stopped)
@@ -228,7 +228,7 @@ def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None
 def export_reports_unsupported_items_and_is_repeatable(fixture: Fixture) -> None:
     fixture.remote.add_namespace("dev", "Before")
     fixture.remote.nacos.access.passwords["anna"] = "her password"
-    fixture.node.ask("POST", "/v1/cs/configs", group="g", dataId="a", content="a=1", type="toml")
+    fixture.node.request("POST", "/v1/cs/configs", group="g", dataId="a", content="a=1", type="toml")
     fixture.on_node("namespace", "add", "dev")
     fixture.on_node("user", "add", "anna")
     fixture.on_node("role", "add", "shop", "anna")

@@ -1,4 +1,4 @@
-"""Applications that register an ephemeral instance, as the SDKs of Nacos do. Each ends with its scene at the latest."""
+"""Applications that register an ephemeral instance like the Nacos SDKs. They stop when their scenario ends."""
 
 import threading
 from typing import Any
@@ -12,7 +12,7 @@ from .scene import IP, Side
 UNKNOWN_INSTANCE = 20404
 
 
-class Connected:
+class GrpcApp:
     """An application with SDK 2: its instance lasts as long as its gRPC connection."""
 
     def __init__(self, side: Side, service: str, port: int, namespace: str = "", **more: Any) -> None:
@@ -27,11 +27,11 @@ def register(link: Grpc, namespace: str, service: str, port: int, **more: Any) -
     instance = {"ip": IP, "port": port, "weight": 1.0, "clusterName": "DEFAULT", "metadata": {}} | more
     instance |= {"healthy": True, "enabled": True, "ephemeral": True}
     key = {"namespace": namespace, "groupName": GROUP, "serviceName": service}
-    answer = link.ask("InstanceRequest", key | {"type": "registerInstance", "instance": instance}).body
+    answer = link.request("InstanceRequest", key | {"type": "registerInstance", "instance": instance}).body
     must(answer["resultCode"] == 200, f"{link.server.url} refuses an instance of {service}: {answer}")
 
 
-class Beating:
+class HeartbeatApp:
     """An application with SDK 1: it sends heartbeats, and registers again if the server has lost its instance."""
 
     def __init__(self, side: Side, service: str, port: int, namespace: str = "") -> None:
@@ -40,7 +40,7 @@ class Beating:
         self.instance.update(namespaceId=namespace or side.namespace, ip=IP, port=port)
         self.losses: list[str] = []
         self.stopped = threading.Event()
-        side.ask("POST", "/v1/ns/instance", **self.instance)
+        side.request("POST", "/v1/ns/instance", **self.instance)
         self.thread = threading.Thread(target=self.beat, daemon=True)
         self.thread.start()
         side.cleanup.callback(self.stop)
@@ -50,7 +50,7 @@ class Beating:
             try:
                 if self.side.json("PUT", "/v1/ns/instance/beat", **self.instance)["code"] == UNKNOWN_INSTANCE:
                     self.losses.append("the instance was unknown")
-                    self.side.ask("POST", "/v1/ns/instance", **self.instance)
+                    self.side.request("POST", "/v1/ns/instance", **self.instance)
             except Refused as refusal:
                 self.losses.append(str(refusal))
 
@@ -58,4 +58,4 @@ class Beating:
         if not self.stopped.is_set():
             self.stopped.set()
             self.thread.join()
-            self.side.ask("DELETE", "/v1/ns/instance", **self.instance)
+            self.side.request("DELETE", "/v1/ns/instance", **self.instance)

@@ -1,4 +1,4 @@
-"""Runs the scenes, and prints what has failed."""
+"""Runs the scenarios, and prints what has failed."""
 
 import argparse
 import http.client
@@ -20,36 +20,36 @@ from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
 from mock.serving import Mock
 from mock.versions import NACOS_2_5, NACOS_3_0, Version
-from nodes import Cluster, Said
+from nodes import Cluster, CommandOutput
 from registry import Registry
 
 from . import checking, exporting, following, importing
-from .scene import Case, Scene, Skipped
+from .scene import Case, Scenario, Skipped
 
 # Tokens of the mock expire within a run. rnacos logs in again only if its token is older than a minute.
 TOKEN_TTL_S = 62
-# With their gRPC ports, these lie below those of the SDK tests and the fault runs, which .ci/run starts beside them.
+# These ports and their gRPC ports are below those of the SDK and fault injection tests, which run in parallel in CI.
 PORTS = range(10_000, 11_000)
 
 
 class Script(Protocol):
-    """A module that describes a scene."""
+    """A module that describes a scenario."""
 
     @property
-    def STEPS(self) -> Sequence[Callable[[Scene], Said]]: ...
+    def STEPS(self) -> Sequence[Callable[[Scenario], CommandOutput]]: ...
 
     @property
-    def CASES(self) -> Sequence[Callable[[Scene], Case]]: ...
+    def CASES(self) -> Sequence[Callable[[Scenario], Case]]: ...
 
 
 SCRIPTS: list[Script] = [following, checking, importing, exporting]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    group = parser.add_argument_group("single faults of a move")
+    group = parser.add_argument_group("migration regression cases")
     group.add_argument("--mock", action="store_true", help="run all cases against mocks of Nacos")
     group.add_argument("--case", metavar="NAMES", help="these cases, comma separated, or `all`; with --mock or --nacos")
-    group.add_argument("--round-trip", action="store_true", help="only the migration and the way back under a workload")
+    group.add_argument("--round-trip", action="store_true", help="only the migration and the rollback under a workload")
     group.add_argument("--workload-seed", type=int, default=1, metavar="N", help="seed of that workload")
     group.add_argument("--timezone", metavar="ZONE", help="time zone of --database")
     group.add_argument(
@@ -70,7 +70,7 @@ def run(options: argparse.Namespace) -> int:
     if unknown := set(names) - known:
         raise SystemExit(f"there is no case {', '.join(sorted(unknown))}")
     if options.mock:
-        # The scenes and the round trip mostly wait, so all parts run at the same time.
+        # The scenarios and the round trip mostly wait, so all parts run at the same time.
         parts = [] if names else [partial(round_trip_with_mock, binary, options.workload_seed)]
         if not options.round_trip:
             parts += [partial(against_mocks, binary, names), partial(runner.run, binary, names)]
@@ -106,7 +106,7 @@ def round_trip_with_real(binary: Path, options: argparse.Namespace, login: tuple
 
 
 def against_mocks(binary: Path, names: list[str]) -> int:
-    """Runs all scenes at once, each with a mock of each version. Returns the number of failures."""
+    """Runs all scenarios at once, each with a mock of each version. Returns the number of failures."""
 
     def with_mock(version: Version, script: Script) -> int:
         with Mock(version, TOKEN_TTL_S) as mock:
@@ -121,7 +121,7 @@ def against_mocks(binary: Path, names: list[str]) -> int:
 
 
 def against_real(binary: Path, nacos: Registry, names: list[str]) -> int:
-    """Runs one scene after the other, because only one cluster can follow a Nacos."""
+    """Runs one scenario after the other, because only one cluster can follow a Nacos."""
     return sum(play(binary, nacos, f"Nacos {nacos.version}", script, names) for script in chosen(names))
 
 
@@ -133,7 +133,7 @@ def play(binary: Path, nacos: Registry, title: str, script: Script, names: list[
     failures: list[str] = []
     began = time.monotonic()
 
-    def goes_on(said: Said | None, name: str, case: Case) -> bool:
+    def advance_case(said: CommandOutput | None, name: str, case: Case) -> bool:
         try:
             next(case) if said is None else case.send(said)
             return True
@@ -153,13 +153,13 @@ def play(binary: Path, nacos: Registry, title: str, script: Script, names: list[
         ExitStack() as cleanup,
         ThreadPoolExecutor(len(script.CASES)) as threads,
     ):
-        scene = Scene(cluster, nacos, cleanup)
-        cases = {case.__name__: case(scene) for case in script.CASES if not names or case.__name__ in names}
+        scenario = Scenario(cluster, nacos, cleanup)
+        cases = {case.__name__: case(scenario) for case in script.CASES if not names or case.__name__ in names}
         for step in [None, *script.STEPS]:
-            said = step(scene) if step else None
-            going_on = list(threads.map(partial(goes_on, said), cases.keys(), cases.values()))
+            said = step(scenario) if step else None
+            going_on = list(threads.map(partial(advance_case, said), cases.keys(), cases.values()))
             cases = {name: case for (name, case), is_open in zip(cases.items(), going_on) if is_open}
-        assert not cases, f"these cases wait for a command that their scene does not have: {list(cases)}"
+        assert not cases, f"these cases wait for a command that their scenario does not have: {list(cases)}"
         if failures:
             print(f"{title}: the end of the node's log:\n{cluster.node.log.read_text()[-3000:]}", flush=True)
     return len(failures)

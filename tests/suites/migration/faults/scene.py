@@ -1,4 +1,4 @@
-"""What the cases of a scene share: both servers, and ways to act on them and to look at them."""
+"""The fixture of a scenario: both servers, and helpers to modify and inspect them."""
 
 import secrets
 import socket
@@ -9,25 +9,25 @@ from functools import cached_property
 from typing import Any
 
 from mock.clients import Grpc, Http
-from nodes import Cluster, Said
+from nodes import Cluster, CommandOutput
 from registry import GROUP, Refused, Registry, tenant
 
 from .relay import Relay
 
 # Generous, for a loaded machine. A case that passes does not wait this long.
-PATIENCE_S = 45
+TIMEOUT_S = 45
 PAUSE_S = 0.5
 IP = "127.0.0.1"
 
-Case = Generator[None, Said, None]
+Case = Generator[None, CommandOutput, None]
 
 
 class Skipped(Exception):
-    """The server lacks what the case needs."""
+    """The server does not support a feature that the case needs."""
 
 
 class Side(Registry):
-    """A server, with the namespace of the scene. What is created through this class is removed at the end."""
+    """A server, with the namespace of the scenario. What is created through this class is removed at the end."""
 
     def __init__(self, name: str, api: Registry, namespace: str, cleanup: ExitStack) -> None:
         super().__init__(api.url, api.user, api.password, api.major)
@@ -35,9 +35,9 @@ class Side(Registry):
         self.for_grpc = Http(api.url, api.user, api.password)
 
     def later(self, method: str, path: str, **parameters: Any) -> None:
-        # The data of rnacos end with its folder.
+        # The data of rnacos is deleted with its directory.
         if self.name == "Nacos":
-            self.cleanup.callback(self.ask, method, path, **parameters)
+            self.cleanup.callback(self.request, method, path, **parameters)
 
     def connect(self, module: str) -> Grpc:
         return self.cleanup.enter_context(Grpc(self.for_grpc, module))
@@ -55,9 +55,9 @@ class Side(Registry):
 
     def put(self, data_id: str, content: str, namespace: str = "", **more: str) -> None:
         self.publish(namespace or self.namespace, GROUP, data_id, content, **more)
-        self.forget_later(data_id, namespace, is_beta="beta" in more)
+        self.delete_on_exit(data_id, namespace, is_beta="beta" in more)
 
-    def forget_later(self, data_id: str, namespace: str = "", is_beta: bool = False) -> None:
+    def delete_on_exit(self, data_id: str, namespace: str = "", is_beta: bool = False) -> None:
         key = self.config_key(namespace or self.namespace, GROUP, data_id)
         if is_beta:
             self.later("DELETE", self.route("/cs/configs", "/admin/cs/config/beta"), **key, beta=True)
@@ -71,7 +71,7 @@ class Side(Registry):
         """The content and the data key that an SDK gets, before it decrypts."""
         with Grpc(self.for_grpc, "config") as link:
             key = {"tenant": tenant(self.namespace), "group": GROUP, "dataId": data_id}
-            body = link.ask("ConfigQueryRequest", key).body
+            body = link.request("ConfigQueryRequest", key).body
         return (body["content"], body.get("encryptedDataKey") or "") if body["resultCode"] == 200 else None
 
     def has_beta(self, data_id: str) -> bool:
@@ -107,7 +107,7 @@ class Side(Registry):
 
     def register_persistent(self, service: str, port: int, **more: Any) -> None:
         instance: dict[str, Any] = self.service_key(service) | {"ip": IP, "port": port, "ephemeral": False}
-        self.ask("POST", "/v1/ns/instance", **instance, **more)
+        self.request("POST", "/v1/ns/instance", **instance, **more)
         self.later("DELETE", "/v1/ns/instance", **instance)
 
     def change(self, service: str, port: int, **change: Any) -> None:
@@ -118,7 +118,7 @@ class Side(Registry):
         until(f"{self.name} serves {service}", lambda: self.served(self.namespace, service), weights)
 
 
-class Scene:
+class Scenario:
     def __init__(self, cluster: Cluster, nacos: Registry, cleanup: ExitStack) -> None:
         self.cluster, self.cleanup, self.version = cluster, cleanup, nacos.version
         self.namespace = f"case{secrets.token_hex(3)}"
@@ -130,18 +130,18 @@ class Scene:
     def relay(self) -> Relay:
         return self.cleanup.enter_context(Relay(self.there.url))
 
-    def rnacos(self, *words: str) -> Said:
+    def rnacos(self, *words: str) -> CommandOutput:
         return self.cluster.rnacos(*words, remote=self.there)
 
-    def follow(self, url: str) -> Said:
+    def follow(self, url: str) -> CommandOutput:
         said = self.rnacos("follow", "nacos", url, "--take-over")
         if said.code != 0:
-            raise RuntimeError(f"follow does not begin: {said}")
+            raise RuntimeError(f"follow did not start: {said}")
         self.cleanup.callback(self.rnacos, "follow", "finish", "--force")
         return said
 
     def both_serve(self, service: str, weights: dict[int, float], for_s: float = 0) -> None:
-        """Waits until the consumers of both sides get these instances. Then they must go on getting them."""
+        """Waits until the consumers of both sides get these instances. Then they must keep getting them."""
         for side in self.here, self.there:
             side.serves(service, weights)
         began = time.monotonic()
@@ -154,7 +154,7 @@ class Scene:
                     )
 
 
-def until(what: str, look: Callable[[], object], wanted: object = True, within_s: float = PATIENCE_S) -> None:
+def until(what: str, look: Callable[[], object], wanted: object = True, within_s: float = TIMEOUT_S) -> None:
     deadline = time.monotonic() + within_s
     while (found := look()) != wanted:
         if time.monotonic() > deadline:
@@ -162,6 +162,6 @@ def until(what: str, look: Callable[[], object], wanted: object = True, within_s
         time.sleep(PAUSE_S)
 
 
-def lines(said: Said, *words: str) -> list[str]:
+def lines(said: CommandOutput, *words: str) -> list[str]:
     """The lines of an output that have all these words."""
     return [line.strip() for line in (said.out + said.errors).splitlines() if all(word in line for word in words)]

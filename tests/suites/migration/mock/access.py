@@ -24,7 +24,7 @@ class Access:
         self.roles = [(ADMIN_ROLE, ADMIN)] if is_enabled else []
         # Role, resource and action.
         self.permissions: list[tuple[str, str, str]] = []
-        # User and end.
+        # User and expiry time.
         self.tokens: dict[str, tuple[str, float]] = {}
 
     def log_in(self, user: str, password: str) -> str:

@@ -15,9 +15,9 @@ from .versions import NACOS_2_2, NACOS_2_4, NACOS_2_5, NACOS_3_0, Version
 
 
 def closest_version(nacos: Http) -> Version:
-    if nacos.ask("GET", "/v3/admin/core/state", {}).status == 200:
+    if nacos.request("GET", "/v3/admin/core/state", {}).status == 200:
         return NACOS_3_0
-    number = nacos.ask("GET", "/v1/console/server/state", {}).json()["version"]
+    number = nacos.request("GET", "/v1/console/server/state", {}).json()["version"]
     return {"2.2": NACOS_2_2, "2.4": NACOS_2_4}.get(number[:3], NACOS_2_5)
 
 

@@ -50,7 +50,7 @@ class Http:
                 self.renew_at = began + self.token_ttl_s / 3
             return self.last_token
 
-    def ask(self, method: str, path: str, params: dict[str, Any], headers: dict[str, str] | None = None) -> Reply:
+    def request(self, method: str, path: str, params: dict[str, Any], headers: dict[str, str] | None = None) -> Reply:
         login = {"Authorization": f"Bearer {self.token()}"} if self.user else {}
         return self.send(method, path, params, login | (headers or {}))
 
@@ -73,10 +73,10 @@ class Http:
 
 
 class Grpc:
-    """A connection as an SDK makes it. It answers what the server pushes, and keeps that in `pushes`."""
+    """An SDK-like gRPC connection. It acknowledges server pushes and records them in `pushes`."""
 
     def __init__(self, server: Http, module: str, is_silent: bool = False) -> None:
-        """A silent connection tells no abilities, and sends no health checks."""
+        """A silent connection announces no abilities, and sends no health checks."""
         self.server = server
         peer = socket.create_connection((server.host, server.port + GRPC_OFFSET), ANSWER_WITHIN_S)
         peer.settimeout(None)
@@ -87,7 +87,7 @@ class Grpc:
         self.push_stream = 0
         self.ended = threading.Event()
         threading.Thread(target=self.read, daemon=True).start()
-        self.id = self.ask("ServerCheckRequest", {}).body["connectionId"]
+        self.id = self.request("ServerCheckRequest", {}).body["connectionId"]
         labels = {"source": "sdk", "AppName": "shop"} | ({"module": module} if module else {})
         setup: dict[str, Any] = {"clientVersion": "Nacos-Java-Client:v2.5.1", "labels": labels}
         if not is_silent:
@@ -95,7 +95,7 @@ class Grpc:
         self.push_stream = self.open("/BiRequestStream/requestBiStream")
         self.link.send_message(self.push_stream, Payload("ConnectionSetupRequest", setup, {}, "127.0.0.1").encode())
         deadline = time.monotonic() + ANSWER_WITHIN_S
-        while self.ask("HealthCheckRequest", {}).body["resultCode"] != 200:
+        while self.request("HealthCheckRequest", {}).body["resultCode"] != 200:
             if time.monotonic() > deadline:
                 raise RuntimeError(f"{server.url} does not accept a connection over gRPC")
             time.sleep(0.05)
@@ -108,7 +108,7 @@ class Grpc:
     def __exit__(self, *_: object) -> None:
         self.link.close()
 
-    def ask(self, kind: str, body: dict[str, Any], token: str | None = None) -> Payload:
+    def request(self, kind: str, body: dict[str, Any], token: str | None = None) -> Payload:
         headers = {"accessToken": self.server.token() if token is None else token}
         with self.link.lock:
             stream = self.open("/Request/request")

@@ -120,7 +120,7 @@ class Configs:
         return beta if beta and ip in beta.beta_ips.split(",") else self.formal.get(key)
 
     def search(self, wanted: ConfigKey, is_blurred: bool) -> list[Config]:
-        """An empty group or data id matches all. A blurred search knows `*`, also in the namespace."""
+        """An empty group or data id matches all. A fuzzy search supports `*`, also in the namespace."""
 
         def matches(pattern: str, text: str) -> bool:
             if not is_blurred or "*" not in pattern:

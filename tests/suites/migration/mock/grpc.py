@@ -7,7 +7,7 @@ from typing import Any
 
 from .configs import ConfigKey, now_ms
 from .http2 import Link
-from .naming import Instance, Place, ServiceKey
+from .naming import Address, Instance, ServiceKey
 from .payload import Payload
 from .refusal import Denied, Refusal
 from .state import RESPONSE_HEADERS, Connection, Nacos
@@ -61,7 +61,7 @@ def answer(nacos: Nacos, connection: Connection, asked: Payload) -> Payload:
         return Payload("ErrorResponse", failure(500, 302, "RequestHandler Not Found"))
     kind, handler, empty = HANDLERS[asked.kind]
     try:
-        # Each request carries a token. Subscriptions go on after it has expired.
+        # Each request carries a token. Subscriptions continue after it has expired.
         if nacos.access.is_enabled:
             nacos.access.permit_admin(nacos.access.user_of(asked.headers.get("accessToken", "")))
         return Payload(kind, success | empty | handler(nacos, connection, asked.body))
@@ -89,7 +89,7 @@ def register(nacos: Nacos, connection: Connection, body: Body) -> Body:
     must_be_for_naming(connection)
     key, given = service_of(body), body["instance"]
     if body["type"] == "registerInstance":
-        place = Place(given["ip"], given["port"], given.get("clusterName") or "DEFAULT")
+        place = Address(given["ip"], given["port"], given.get("clusterName") or "DEFAULT")
         name = f"{place.ip}#{place.port}#{given.get('clusterName', 'null')}#{key.grouped}"
         one = Instance(place, name, float(given.get("weight", 1)), given.get("enabled", True))
         one.metadata = given.get("metadata", {})
@@ -106,7 +106,7 @@ def subscribe(nacos: Nacos, connection: Connection, body: Body) -> Body:
     if body["subscribe"]:
         connection.subscribed[key] = clusters
         if is_new:
-            nacos.tell_subscriber(connection, key)
+            nacos.notify_subscriber(connection, key)
     else:
         connection.subscribed.pop(key, None)
     return {"message": "success", "serviceInfo": service_info(nacos.major, nacos.naming.or_empty(key), clusters)}
@@ -143,7 +143,7 @@ def query_config(nacos: Nacos, connection: Connection, body: Body) -> Body:
     return config_for_sdk(config) if config else failure(500, 300, "config data not exist")
 
 
-# For each request: the type of its answer, its handler, and the fields that a refusal has too.
+# For each request: its response type, its handler, and the fields that an error response also has.
 HANDLERS: dict[str, tuple[str, Callable[[Nacos, Connection, Body], Body], Body]] = {
     "InstanceRequest": ("InstanceResponse", register, {}),
     "SubscribeServiceRequest": ("SubscribeServiceResponse", subscribe, {}),

@@ -1,6 +1,6 @@
 """Services and instances, kept as Nacos keeps them.
 
-An instance belongs to the client that registered it. What an operator sets is stored apart, and hides what is
+An instance belongs to the client that registered it. Operator overrides are stored separately and mask what is
 registered. Readers get a cached list, which is renewed half a second after a change.
 """
 
@@ -15,7 +15,7 @@ from .refusal import Refusal
 LIST_DELAY_S = 0.5
 # Nacos looks for missing heartbeats every 5 s. The mock looks more often, so that no lucky timing hides a late one.
 BEAT_CHECK_S = 1
-# An edit ends this long after its instance was deregistered.
+# An override expires this long after its instance was deregistered.
 EDIT_KEPT_S = 60
 # Nacos removes an empty service after 60 to 120 s.
 EMPTY_KEPT_S = 90
@@ -38,7 +38,7 @@ class ServiceKey(NamedTuple):
         return f"{self.group}@@{self.name}"
 
 
-class Place(NamedTuple):
+class Address(NamedTuple):
     ip: str
     port: int
     cluster: str
@@ -46,7 +46,7 @@ class Place(NamedTuple):
 
 @dataclass
 class Instance:
-    place: Place
+    place: Address
     id: str | None
     weight: float = 1.0
     enabled: bool = True
@@ -62,7 +62,7 @@ class Instance:
 
 @dataclass
 class Edit:
-    """What an operator has set for an instance."""
+    """Operator overrides of an instance."""
 
     weight: float = 1.0
     enabled: bool = True
@@ -89,8 +89,8 @@ class Service:
     clusters: dict[str, Cluster] = field(default_factory=dict)
     # By the id of the client. A client has one instance of a service.
     registered: dict[str, Instance] = field(default_factory=dict)
-    edits: dict[Place, Edit] = field(default_factory=dict)
-    edits_end: dict[Place, float] = field(default_factory=dict)
+    edits: dict[Address, Edit] = field(default_factory=dict)
+    edits_end: dict[Address, float] = field(default_factory=dict)
     cached: list[Instance] | None = None
     renew_at: float | None = None
     changed_at: float = field(default_factory=time.monotonic)
@@ -114,7 +114,7 @@ class Service:
         return self.clusters.get(name, Cluster())
 
     def served(self, clusters: str, healthy_only: bool = False) -> tuple[list[Instance], bool]:
-        """What a consumer gets, and whether the protection threshold is reached."""
+        """The instances served to consumers, and whether the protection threshold is reached."""
         found = [
             one
             for one in self.hosts()
@@ -138,7 +138,7 @@ class Service:
 
     def deregister(self, client: str) -> None:
         if one := self.registered.pop(client, None):
-            # Also if another client still has an instance at this place.
+            # Also if another client still has an instance at this address.
             if one.place in self.edits:
                 self.edits_end.setdefault(one.place, time.monotonic() + EDIT_KEPT_S)
             self.changed()
@@ -158,7 +158,7 @@ class Service:
             del self.edits[place], self.edits_end[place]
 
 
-def http_client(place: Place, is_ephemeral: bool) -> str:
+def http_client(place: Address, is_ephemeral: bool) -> str:
     """Nacos knows an HTTP client only by the address of its instance."""
     return f"{place.ip}:{place.port}#{str(is_ephemeral).lower()}"
 

@@ -12,7 +12,7 @@ from .clients import Grpc, Http, Reply
 from .payload import Payload
 
 # A read is repeated for this long while the answers differ, because Nacos shows changes with a delay.
-PATIENCE_S = 6
+TIMEOUT_S = 6
 # A read waits this long after a write. Otherwise both could still show the old state, and be equal.
 SETTLE_S = 0.8
 # Fields whose values differ from server to server. Only their types are compared.
@@ -43,7 +43,7 @@ class Pair:
     def either(self, of_2: str, of_3: str) -> str:
         return of_2 if self.major == 2 else of_3
 
-    def ask(self, line: str, params: dict[str, Any], part: Part = whole, **options: Any) -> None:
+    def request(self, line: str, params: dict[str, Any], part: Part = whole, **options: Any) -> None:
         """`line` is a method and a path. `part` picks what is compared. A tuple has a value for each side."""
         method, path = line.split()
         self.asked.add(line)
@@ -51,13 +51,13 @@ class Pair:
         def send(side: int) -> Any:
             own = {name: value[side] if isinstance(value, tuple) else value for name, value in params.items()}
             client = options.get("clients", self.sides)[side]
-            return shown(client.ask(method, path, own, options.get("headers")), part)
+            return shown(client.request(method, path, own, options.get("headers")), part)
 
-        self.compare(f"{line} {str(params)[:300]}", send, method == "GET", options.get("patience_s", PATIENCE_S))
+        self.compare(f"{line} {str(params)[:300]}", send, method == "GET", options.get("timeout_s", TIMEOUT_S))
 
     def later(self, line: str, params: dict[str, Any]) -> None:
         """Sends a request at the end, also after a failure."""
-        self.cleanup.callback(self.ask, line, params)
+        self.cleanup.callback(self.request, line, params)
 
     def connect(self, module: str, is_silent: bool = False) -> list[Grpc]:
         return [self.cleanup.enter_context(Grpc(side, module, is_silent)) for side in self.sides]
@@ -66,16 +66,16 @@ class Pair:
         self.asked.add(f"gRPC {kind}")
 
         def send(side: int) -> Any:
-            return message(links[side].ask(kind, body, options.get("token")), part)
+            return message(links[side].request(kind, body, options.get("token")), part)
 
-        self.compare(f"gRPC {kind} {body}", send, kind != "InstanceRequest", PATIENCE_S)
+        self.compare(f"gRPC {kind} {body}", send, kind != "InstanceRequest", TIMEOUT_S)
 
     def last_push(self, links: list[Grpc], what: str, part: Part = whole) -> None:
-        self.compare(what, lambda side: [message(one, part) for one in links[side].pushes[-1:]], True, PATIENCE_S)
+        self.compare(what, lambda side: [message(one, part) for one in links[side].pushes[-1:]], True, TIMEOUT_S)
 
-    def until(self, what: str, holds: Callable[[int], bool], patience_s: float) -> None:
+    def until(self, what: str, holds: Callable[[int], bool], timeout_s: float) -> None:
         """Waits for a state that both must reach."""
-        deadline = time.monotonic() + patience_s
+        deadline = time.monotonic() + timeout_s
         self.count += 1
         while not all(reached := [holds(0), holds(1)]):
             if time.monotonic() > deadline:
@@ -83,15 +83,15 @@ class Pair:
                 return
             time.sleep(0.5)
 
-    def wait(self, what: str, path: str, params: dict[str, Any], holds: Part, patience_s: float) -> None:
+    def wait(self, what: str, path: str, params: dict[str, Any], holds: Part, timeout_s: float) -> None:
         self.asked.add(f"GET {path}")
-        self.until(what, lambda side: bool(holds(self.sides[side].ask("GET", path, params).json())), patience_s)
+        self.until(what, lambda side: bool(holds(self.sides[side].request("GET", path, params).json())), timeout_s)
 
-    def compare(self, what: str, send: Callable[[int], Any], is_read: bool, patience_s: float) -> None:
+    def compare(self, what: str, send: Callable[[int], Any], is_read: bool, timeout_s: float) -> None:
         self.count += 1
         if is_read:
             time.sleep(max(0, self.written_at + SETTLE_S - time.monotonic()))
-        deadline = time.monotonic() + patience_s
+        deadline = time.monotonic() + timeout_s
         while found := list(differences("", comparable(send(0)), comparable(send(1)))):
             if not is_read or time.monotonic() > deadline:
                 self.differences.append("\n    ".join([what, *found]))
@@ -116,7 +116,7 @@ def message(payload: Payload, part: Part) -> Any:
 
 
 def comparable(found: Any) -> Any:
-    """Without what may differ: times, ids, and the order of lists."""
+    """Normalizes values that may differ: times, IDs, and list order."""
     if isinstance(found, dict):
         return {name: type(one).__name__ if name in OWN_VALUES else comparable(one) for name, one in found.items()}
     if isinstance(found, list):

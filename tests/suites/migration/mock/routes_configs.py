@@ -1,4 +1,4 @@
-"""Routes for configs and their beta variants."""
+"""Routes for configs and their beta versions."""
 
 import json
 from dataclasses import replace
@@ -10,11 +10,11 @@ from .routing import Answer, Request, route
 from .versions import R_NACOS
 from .views import config_for_sdk
 
-# The address from which the mock is asked.
+# The client address of all requests to the mock.
 CALLER = "127.0.0.1"
 
 
-def wanted_by(request: Request) -> ConfigKey:
+def requested_key(request: Request) -> ConfigKey:
     """Nacos 2 takes "public" for the default namespace only in a publish."""
     if request.api == 3:
         return ConfigKey(request.get("namespaceId", "public"), request.get("groupName"), request.get("dataId"))
@@ -26,7 +26,7 @@ def key_of(request: Request) -> ConfigKey:
     if request.api == 1 and "dataId" not in request.params:
         raise Uncaught(500, "Required request parameter 'dataId' for method parameter type String is not present")
     request.need("group" if request.api == 1 else "groupName")
-    key = wanted_by(request)
+    key = requested_key(request)
     return key._replace(namespace=request.nacos.tenant(key.namespace))
 
 
@@ -51,7 +51,7 @@ def publish(request: Request) -> Any:
     "config", "DELETE /v1/cs/configs", "DELETE /v3/admin/cs/config", "DELETE /v3/admin/cs/config/beta", stays_in_3=True
 )
 def delete(request: Request) -> Any:
-    request.nacos.configs.remove(wanted_by(request), request.flag("beta", False) or request.path.endswith("/beta"))
+    request.nacos.configs.remove(requested_key(request), request.flag("beta", False) or request.path.endswith("/beta"))
     return (
         {"code": 200, "message": "stop beta ok", "data": True}
         if request.api == 1 and request.flag("beta", False)
@@ -61,7 +61,7 @@ def delete(request: Request) -> Any:
 
 @route("config", "GET /v1/cs/configs", stays_in_3=True)
 def read(request: Request) -> Any:
-    configs, key = request.nacos.configs, wanted_by(request)
+    configs, key = request.nacos.configs, requested_key(request)
     if request.get("search"):
         found = configs.search(key, request.get("search") == "blur")
         return request.page(found, lambda config: row(config) | {"md5": None})
@@ -124,7 +124,7 @@ def whole_of_v3(config: Config) -> dict[str, Any]:
 
 @route("config", "GET /v3/admin/cs/config/list")
 def search(request: Request) -> Any:
-    found = request.nacos.configs.search(wanted_by(request), request.get("search", "blur") == "blur")
+    found = request.nacos.configs.search(requested_key(request), request.get("search", "blur") == "blur")
     if "*" in request.get("namespaceId"):
         # For older nodes, Nacos 3 keeps a second copy of the default namespace under the empty name.
         found += [replace(one, key=one.key._replace(namespace="")) for one in found if one.key.namespace == "public"]

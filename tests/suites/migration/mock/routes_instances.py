@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from .naming import Edit, Instance, Place, Service, http_client
+from .naming import Address, Edit, Instance, Service, http_client
 from .refusal import Refusal
 from .routing import Answer, Request, route
 from .views import host, service_info
@@ -11,8 +11,8 @@ from .views import host, service_info
 KNOWN, UNKNOWN = 10200, 20404
 
 
-def place_of(request: Request) -> Place:
-    return Place(request.need("ip"), int(request.need("port")), request.get("clusterName", "DEFAULT"))
+def address_of(request: Request) -> Address:
+    return Address(request.need("ip"), int(request.need("port")), request.get("clusterName", "DEFAULT"))
 
 
 def edit_of(request: Request) -> Edit:
@@ -21,7 +21,7 @@ def edit_of(request: Request) -> Edit:
 
 @route("naming", "POST /v1/ns/instance", "POST /v2/ns/instance", "POST /v3/admin/ns/instance", stays_in_3=True)
 def register(request: Request) -> Any:
-    key, place, given = request.service(), place_of(request), edit_of(request)
+    key, place, given = request.service(), address_of(request), edit_of(request)
     # Only API v1 gives an instance an id.
     name = "#".join(map(str, [*place, key.grouped])) if request.api == 1 else None
     one = Instance(place, name, given.weight, given.enabled, request.flag("healthy", True), given.metadata)
@@ -34,7 +34,7 @@ def register(request: Request) -> Any:
 def register_or_beat(request: Request) -> Any:
     if not request.flag("heartBeat", False):
         return register(request)
-    if renew(request.nacos.naming.or_empty(request.service()), place_of(request)):
+    if renew(request.nacos.naming.or_empty(request.service()), address_of(request)):
         return "ok"
     return Answer({"code": 21003, "message": "instance not found", "data": None})
 
@@ -42,7 +42,7 @@ def register_or_beat(request: Request) -> Any:
 @route("naming", "PUT /v1/ns/instance/beat", stays_in_3=True)
 def beat(request: Request) -> Any:
     key, naming, data = request.service(), request.nacos.naming, json.loads(request.get("beat", "{}"))
-    place = Place(data["ip"], data["port"], data.get("cluster") or "DEFAULT") if data else place_of(request)
+    place = Address(data["ip"], data["port"], data.get("cluster") or "DEFAULT") if data else address_of(request)
     client = http_client(place, True)
     if data and client not in naming.or_empty(key).registered:
         name = "#".join(map(str, [*place, key.grouped]))
@@ -57,7 +57,7 @@ def beat(request: Request) -> Any:
     }
 
 
-def renew(service: Service, place: Place) -> bool:
+def renew(service: Service, place: Address) -> bool:
     one = service.registered.get(http_client(place, True))
     if one:
         service.beat(one)
@@ -73,7 +73,7 @@ def renew(service: Service, place: Place) -> bool:
     stays_in_3=True,
 )
 def deregister(request: Request) -> Any:
-    client = http_client(place_of(request), request.flag("ephemeral", True))
+    client = http_client(address_of(request), request.flag("ephemeral", True))
     request.nacos.naming.or_empty(request.service()).deregister(client)
     return "ok"
 
@@ -89,7 +89,7 @@ def edit(request: Request) -> Any:
             f"ephemeral={str(request.flag('ephemeral', True)).lower()}, revision=0}}"
         )
         raise Refusal(400, f"service not found, namespace: {key.namespace}, service: {shown}", 21004)
-    service.edits[place_of(request)] = edit_of(request)
+    service.edits[address_of(request)] = edit_of(request)
     service.changed()
     return "ok"
 
@@ -100,7 +100,7 @@ def remove_metadata(request: Request) -> Any:
     service, updated = request.nacos.naming.or_empty(request.service()), []
     listed = {one.place for one in service.hosts()}
     for row in json.loads(request.need("instances")):
-        if (place := Place(row["ip"], row["port"], row.get("clusterName") or "DEFAULT")) in listed:
+        if (place := Address(row["ip"], row["port"], row.get("clusterName") or "DEFAULT")) in listed:
             edit = service.edits.setdefault(place, Edit())
             edit.metadata = {name: value for name, value in edit.metadata.items() if name not in request.metadata()}
             service.changed()
@@ -110,7 +110,7 @@ def remove_metadata(request: Request) -> Any:
 
 @route("naming", "PUT /v1/ns/health/instance", "PUT /v3/admin/ns/health/instance")
 def set_health(request: Request) -> Any:
-    service, place = request.nacos.naming.or_empty(request.service()), place_of(request)
+    service, place = request.nacos.naming.or_empty(request.service()), address_of(request)
     if service.cluster(place.cluster).checker["type"] != "NONE":
         raise Refusal(400, f"health check is still working, service: {service.key.grouped}, cluster: {place.cluster}")
     if one := service.registered.get(http_client(place, False)):

@@ -63,6 +63,6 @@ def change(request: Request) -> Any:
 
 @route("admin", "DELETE /v1/console/namespaces", "DELETE /v3/admin/core/namespace")
 def delete(request: Request) -> Any:
-    """Its configs and services stay."""
+    """Deletes a namespace but not its configs and services."""
     request.nacos.namespaces.pop(request.need("namespaceId"), None)
     return True

@@ -31,7 +31,7 @@ class Connection:
     client_ip: str = ""
     labels: dict[str, str] = field(default_factory=dict)
     abilities: dict[str, bool] | None = None
-    # The clusters that it has asked for, by service.
+    # The subscribed clusters, by service.
     subscribed: dict[ServiceKey, str] = field(default_factory=dict)
     # The namespace as the client wrote it, and the MD5 that it has, by config.
     listening: dict[ConfigKey, tuple[str, str]] = field(default_factory=dict)
@@ -62,18 +62,18 @@ class Connection:
 
 
 class Nacos:
-    """Whoever uses it holds `lock`."""
+    """The state of the mock. Callers must hold `lock`."""
 
     def __init__(self, version: Version, token_ttl_s: int, requires_login: bool) -> None:
         self.version, self.major = version, version.major
         self.lock = threading.Lock()
-        self.naming = Naming(self.tell_subscribers)
-        self.configs = Configs(self.tell_listeners)
+        self.naming = Naming(self.notify_subscribers)
+        self.configs = Configs(self.notify_listeners)
         self.access = Access(self.major, token_ttl_s, requires_login)
-        # Name and description of those that somebody has created. Configs and services can be in any namespace.
+        # Name and description of explicitly created namespaces. Configs and services can be in any namespace.
         self.namespaces: dict[str, tuple[str, str | None]] = {}
         self.connections: dict[str, Connection] = {}
-        # What the mock was asked and cannot answer.
+        # Received requests that the mock does not implement.
         self.gaps: set[str] = set()
 
     def tenant(self, namespace: str) -> str:
@@ -82,16 +82,16 @@ class Nacos:
             return "" if self.major == 2 else "public"
         return namespace
 
-    def tell_subscribers(self, key: ServiceKey) -> None:
+    def notify_subscribers(self, key: ServiceKey) -> None:
         for connection in self.connections.values():
             if key in connection.subscribed:
-                self.tell_subscriber(connection, key)
+                self.notify_subscriber(connection, key)
 
-    def tell_subscriber(self, connection: Connection, key: ServiceKey) -> None:
+    def notify_subscriber(self, connection: Connection, key: ServiceKey) -> None:
         info = service_info(self.major, self.naming.or_empty(key), connection.subscribed[key])
         connection.push("NotifySubscriberRequest", {"serviceInfo": info, "module": "naming"})
 
-    def tell_listeners(self, key: ConfigKey) -> None:
+    def notify_listeners(self, key: ConfigKey) -> None:
         for connection in self.connections.values():
             if key in connection.listening:
                 changed = {"dataId": key.data_id, "group": key.group, "module": "config"}

@@ -85,7 +85,7 @@ def refused(request: Request, refusal: Refusal) -> Answer:
     if isinstance(refusal, Denied):
         return error_page(request, 403, refusal.shown_by(request.nacos.major))
     if request.path.startswith("/v3/auth/"):
-        # Nacos 3.0 loses the refusal.
+        # Nacos 3.0 swallows the error.
         return Answer("")
     if request.api > 1:
         return Answer({"code": refusal.code, "message": TITLES[refusal.code], "data": refusal.text}, refusal.status)

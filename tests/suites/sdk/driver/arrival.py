@@ -1,4 +1,4 @@
-"""`rnacos config put --wait` beside one listener of each SDK, spread over three nodes."""
+"""Tests `rnacos config put --wait` with one listener of each SDK, spread over three nodes."""
 
 import json
 import os
@@ -8,9 +8,9 @@ import time
 
 from client import Client
 from cluster import Cluster
-from harness import Broken, Run, check, equal
+from harness import CheckFailed, Run, check, equal
 
-# Maximum time in seconds for all SDKs to get a change, and the time after which a missing client is named.
+# Maximum time in seconds for all SDKs to get a change, and the time after which a missing client is reported.
 ALL_WITHIN = 60
 GIVEN_UP_AFTER = 10
 
@@ -29,7 +29,7 @@ def put(options, cluster, key, content, wait):
 
 
 def wait_listening(cluster, key, wanted, within):
-    """Some SDKs tell the server only after seconds that they listen."""
+    """Some SDKs take seconds to register a listener with the server."""
     deadline = time.monotonic() + within
     found = ""
     while time.monotonic() < deadline:
@@ -39,7 +39,7 @@ def wait_listening(cluster, key, wanted, within):
         if status == 200 and json.loads(found)["data"]["listening"] == wanted:
             return
         time.sleep(0.2)
-    raise Broken(f"not all listen within {within:.0f} s: {found}")
+    raise CheckFailed(f"not all listeners registered within {within:.0f} s: {found}")
 
 
 def run(ready, scratch, options):
@@ -73,7 +73,7 @@ def run(ready, scratch, options):
             check(f"listeners with the new version: {len(ready) - 1} of {len(ready)}" in said, said)
             named = re.findall(r"connection \d+_127\.0\.0\.1_(\d+)", said)
             if named:
-                equal([int(port) in process.ports(local=True) for port in named], [True], f"who is named: {said!r}")
+                equal([int(port) in process.ports(local=True) for port in named], [True], f"reported clients: {said!r}")
             else:
                 # A long poll has no id, and ends when it is answered.
                 check(sdk.http and said.count("(no longer listening)") == 1, said)
@@ -81,7 +81,7 @@ def run(ready, scratch, options):
             code, said = put(options, cluster, key, f"after {sdk.name} was paused", ALL_WITHIN)
             check(code == 0 and everyone in said, f"after {sdk.name} was paused: exit code {code}, {said!r}")
         return False
-    except Broken as error:
+    except CheckFailed as error:
         print(f"FAILED: {error}\nlogs: {scratch}")
         return True
     finally:

@@ -51,7 +51,7 @@ BROKEN = {
 # SDKs that pass a case in spite of the bug, given by a quirk or by their protocol.
 POLLS = ("http",)
 BEATS_NOT = ("grpc",)
-# These SDKs query again after a reconnect, so they learn changes without a notification within the time limit.
+# These SDKs query again after a reconnect, so they learn changes without a notification within the timeout.
 IN_TIME = (*POLLS, "again")
 THROUGH = {
     # Each poll of these SDKs compares the contents, so it finds changes without a notification.
@@ -62,7 +62,7 @@ THROUGH = {
     ("never-told", "n-restart"): IN_TIME,
     ("never-told", "n-kill"): IN_TIME,
     ("never-told", "n-rolling"): (*IN_TIME, "redo"),
-    # A beat registers its instance on the node that receives it.
+    # A heartbeat registers its instance on the node that receives it.
     ("redo-ignored", "n-kill"): POLLS,
     ("pushed-empty", "subscribe"): POLLS,
     ("pushed-empty", "gone"): POLLS,
@@ -70,7 +70,7 @@ THROUGH = {
     # This SDK subscribes again 30 s after a reconnect, and gets the list with the answer.
     ("pushed-empty", "n-rolling"): (*POLLS, "redo"),
     ("one-takes-all", "owners"): POLLS,
-    # The other nodes keep instances with beats until their own timeout.
+    # The other nodes keep instances with heartbeats until their own timeout.
     ("no-grace", "n-both"): POLLS,
     ("beats-ignored", "gone"): BEATS_NOT,
     ("beats-ignored", "owners"): BEATS_NOT,
@@ -78,5 +78,5 @@ THROUGH = {
 }
 
 
-def gets_through(bug, case, sdk):
+def is_unaffected(bug, case, sdk):
     return not {*sdk.quirks, "http" if sdk.http else "grpc"}.isdisjoint(THROUGH.get((bug, case), ()))

@@ -7,9 +7,9 @@ import time
 import zipfile
 
 from client import SdkError
-from harness import Broken, check, equal, short
+from harness import CheckFailed, check, equal, short
 
-# Clients ask every 10 s for what they subscribe to.
+# Clients poll their subscriptions every 10 s.
 POLL = 10
 # Time in which nothing changes, and so no subscriber may be notified.
 QUIET = 30
@@ -53,7 +53,7 @@ class Registry:
         return self.process.call(op, within * self.run.patience, client=self.name, domain="ai", **fields)
 
     def subscribe(self, kind, name):
-        """Subscribes, and returns a function that lists what the listener was told."""
+        """Subscribes, and returns a function that lists the received notifications."""
         listener = f"{self.name}/{kind}/{name}"
         self.call("subscribe", kind=kind, name=name, listener=listener)
         return lambda: [event["value"] for event in self.process.events(listener)]
@@ -70,7 +70,7 @@ class Registry:
                 if holds(found):
                     return found
             if time.monotonic() > deadline:
-                raise Broken(f"{self.name}: {what}: {short(found)}")
+                raise CheckFailed(f"{self.name}: {what}: {short(found)}")
             time.sleep(0.1)
 
 
@@ -114,7 +114,7 @@ def addresses(found):
 
 
 def mcp(run):
-    """Every node returns a released server with the same tools. A known version is refused, a new one added."""
+    """Every node returns a released server with the same tools. A known version is rejected, a new one added."""
     a, b, name = Registry(run, "a", [run.node(0)]), Registry(run, "b", [run.node(1)]), name_of(run, "weather")
     id_ = a.call("release", server=server(name), tools=TOOLS)
     found = b.eventually("the server", lambda: b.call("server", name=name), lambda found: found["id"] == id_)
@@ -122,9 +122,9 @@ def mcp(run):
         equal({key: got[key] for key in wanted}, wanted, "a tool")
     try:
         a.call("release", server=server(name), tools=TOOLS)
-        raise Broken("a known version was released again")
+        raise CheckFailed("a known version was released again")
     except SdkError as error:
-        run.said(error)
+        run.record_error(error)
     a.call("release", server=server(name, "1.1.0"), tools=TOOLS)
     b.eventually(
         "the new version",
@@ -135,7 +135,7 @@ def mcp(run):
 
 
 def cards(run):
-    """A card has an address for readers of either form, whoever released it."""
+    """An agent card has its address in both the old and the new format, whichever format was released."""
     a, b = Registry(run, "a", [run.node(0)]), Registry(run, "b", [run.node(1)])
     forms = {"old": OLD_CARD, "new": NEW_CARD}
     for by, form in [("sdk", "old"), ("operator", "new"), *([] if "old cards" in run.sdk.quirks else [("sdk", "new")])]:
@@ -279,7 +279,7 @@ def moved(run):
     program.eventually("the server", lambda: program.call("server", name=name), bool)
     program.call("serve", name=name, version="1.0.0", address="198.51.100.3", port=8001)
     told = program.subscribe("server", name)
-    victim = run.seat(program, process)
+    victim = run.connected_node(program, process)
     others = [node for node in nodes if node is not victim]
     reader = Registry(run, "reader", others)
     reader.eventually("the address", lambda: addresses(reader.call("server", name=name)), lambda found: len(found) == 1)
@@ -305,7 +305,7 @@ def moved(run):
         run.cluster.wait_ready()
 
 
-# Name, function, part of the run that includes the case, required number of nodes (0: any).
+# Name, function, test tier, required number of nodes (0: any).
 CASES = [
     ("mcp", mcp, "fast", 0),
     ("cards", cards, "fast", 0),

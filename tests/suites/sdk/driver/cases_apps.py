@@ -7,7 +7,7 @@ from client import Client, SdkError
 from harness import check, equal
 
 
-class Office:
+class AppGroup:
     """The application processes of one case."""
 
     def __init__(self, run, servers=None):
@@ -17,7 +17,7 @@ class Office:
         # providers.
         self.service = f"greeter-{run.key().data_id}"
 
-    def hire(self, role, name):
+    def start_app(self, role, name):
         scratch = self.run.folder(name)
         process = Client(self.run.sdk.start(scratch, role, name, self.service, self.servers), scratch)
         self.run.others.append(process)
@@ -30,7 +30,7 @@ class Office:
             try:
                 found.add(consumer.call("call", service=self.service, within=15))
             except SdkError as error:
-                self.run.said(error)
+                self.run.record_error(error)
                 failed += 1
         return found, failed
 
@@ -55,43 +55,43 @@ def greeting(name, word="hello"):
 
 def meet(run):
     """A consumer finds one provider, then a second one. It notices when one is killed and the other is stopped."""
-    office = Office(run)
+    group = AppGroup(run)
     word = "hello"
     if run.sdk.configured:
-        run.cluster.publish(f"{office.service}.properties", "DEFAULT_GROUP", "greeting=hello", type="properties")
-    first, consumer = office.hire("provider", "first"), office.hire("consumer", "consumer")
-    took = office.until(consumer, {greeting("first")})
+        run.cluster.publish(f"{group.service}.properties", "DEFAULT_GROUP", "greeting=hello", type="properties")
+    first, consumer = group.start_app("provider", "first"), group.start_app("consumer", "consumer")
+    took = group.until(consumer, {greeting("first")})
     run.note(f"found {took:.1f} s after the start")
-    second = office.hire("provider", "second")
-    run.note(f"second {office.until(consumer, {greeting('first'), greeting('second')}):.1f} s")
+    second = group.start_app("provider", "second")
+    run.note(f"second {group.until(consumer, {greeting('first'), greeting('second')}):.1f} s")
     if run.sdk.configured:
         word = "good morning"
-        run.cluster.publish(f"{office.service}.properties", "DEFAULT_GROUP", f"greeting={word}", type="properties")
-        office.until(consumer, {greeting("first", word), greeting("second", word)})
+        run.cluster.publish(f"{group.service}.properties", "DEFAULT_GROUP", f"greeting={word}", type="properties")
+        group.until(consumer, {greeting("first", word), greeting("second", word)})
     first.kill()
-    run.note(f"one killed {office.until(consumer, {greeting('second', word)}):.1f} s")
+    run.note(f"one killed {group.until(consumer, {greeting('second', word)}):.1f} s")
     second.close()
-    office.hire("provider", "third")
-    run.note(f"exchanged {office.until(consumer, {greeting('third', word)}):.1f} s")
+    group.start_app("provider", "third")
+    run.note(f"exchanged {group.until(consumer, {greeting('third', word)}):.1f} s")
 
 
 def lose(run):
     """Three nodes are killed and started in turn. Meanwhile the consumer must always find the providers."""
-    office = Office(run)
+    group = AppGroup(run)
     if run.sdk.configured:
-        run.cluster.publish(f"{office.service}.properties", "DEFAULT_GROUP", "greeting=hello", type="properties")
-    office.hire("provider", "first")
-    office.hire("provider", "second")
-    consumer = office.hire("consumer", "consumer")
+        run.cluster.publish(f"{group.service}.properties", "DEFAULT_GROUP", "greeting=hello", type="properties")
+    group.start_app("provider", "first")
+    group.start_app("provider", "second")
+    consumer = group.start_app("consumer", "consumer")
     wanted = {greeting("first"), greeting("second")}
-    office.until(consumer, wanted)
+    group.until(consumer, wanted)
     calls = 0
     for node in run.cluster.nodes:
         node.kill()
         until = time.monotonic() + 8
         started = False
         while time.monotonic() < until or not started:
-            found, failed = office.answers(consumer, 20)
+            found, failed = group.answers(consumer, 20)
             calls += 20
             equal((found, failed), (wanted, 0), f"answers while node {node.number} was gone or new; {run.heard[-1:]}")
             time.sleep(0.1)
@@ -101,40 +101,40 @@ def lose(run):
                 started, until = True, time.monotonic() + 5
     run.note(f"{calls} calls")
     # A provider that starts now must be found, too.
-    office.hire("provider", "third")
-    office.until(consumer, {*wanted, greeting("third")})
+    group.start_app("provider", "third")
+    group.until(consumer, {*wanted, greeting("third")})
 
 
 def rules(run):
     """Sentinel takes its flow rules from a config, and follows changes, also after a restart of all nodes."""
-    office = Office(run)
+    group = AppGroup(run)
 
     def allow(count):
         rule = {"resource": "greet", "count": count, "grade": 1}
-        run.cluster.publish(office.service, "DEFAULT_GROUP", json.dumps([rule]), type="json")
+        run.cluster.publish(group.service, "DEFAULT_GROUP", json.dumps([rule]), type="json")
 
     allow(5)
-    consumer = office.hire("consumer", "consumer")
-    office.until(consumer, {5})
+    consumer = group.start_app("consumer", "consumer")
+    group.until(consumer, {5})
     allow(0)
-    office.until(consumer, {0})
+    group.until(consumer, {0})
     restart_all(run)
     allow(12)
-    run.note(f"after a restart {office.until(consumer, {12}, 45):.1f} s")
+    run.note(f"after a restart {group.until(consumer, {12}, 45):.1f} s")
 
 
 def transactions(run):
     """A Seata server registers itself. A client reads from a config which cluster to use, finds it, and commits."""
-    office = Office(run)
+    group = AppGroup(run)
     run.cluster.publish("seata.properties", "SEATA_GROUP", "service.vgroupMapping.shop=default", type="properties")
-    coordinator = office.hire("provider", "coordinator")
-    consumer = office.hire("consumer", "consumer")
-    office.until(consumer, {"Committed"}, 30)
+    coordinator = group.start_app("provider", "coordinator")
+    consumer = group.start_app("consumer", "consumer")
+    group.until(consumer, {"Committed"}, 30)
     restart_all(run)
     # The next server has another port, which the client can only learn from the registry.
     coordinator.kill()
-    office.hire("provider", "successor")
-    run.note(f"successor found {office.until(consumer, {'Committed'}, 60):.1f} s")
+    group.start_app("provider", "successor")
+    run.note(f"successor found {group.until(consumer, {'Committed'}, 60):.1f} s")
 
 
 def restart_all(run):
@@ -144,7 +144,7 @@ def restart_all(run):
         run.cluster.wait_ready()
 
 
-# Name, function, part of the run that includes the case, required number of nodes (0: any).
+# Name, function, test tier, required number of nodes (0: any).
 CASES = [
     ("meet", meet, "full", 0),
     ("lose", lose, "full", 3),

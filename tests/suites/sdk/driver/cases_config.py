@@ -5,22 +5,22 @@ import string
 import threading
 import time
 
-from client import Gone, SdkError
+from client import ClientUnavailable, SdkError
 from cluster import TOKEN_SECONDS
-from harness import Broken, Listener, check, equal
+from harness import CheckFailed, Listener, check, equal
 
 
 def basics(run):
     """Publishes, reads, overwrites and removes a config. It must not exist before and after."""
     a, key = run.client("a"), run.key()
     equal(a.get(key), None, "a config that was never published")
-    check(a.publish(key, "one"), "publish said no")
+    check(a.publish(key, "one"), "publish failed")
     equal(a.get(key), "one", "read after publish")
-    check(a.publish(key, "two"), "the second publish said no")
+    check(a.publish(key, "two"), "the second publish failed")
     equal(a.get(key), "two", "read after the second publish")
-    check(a.remove(key), "remove said no")
+    check(a.remove(key), "remove failed")
     equal(a.get(key), None, "read after remove")
-    check(a.remove(key), "removing what is not there said no")
+    check(a.remove(key), "removing a missing config failed")
 
 
 def unicode(run):
@@ -34,7 +34,7 @@ def unicode(run):
             " leading and trailing spaces, trailing newline \n",
         )
     ):
-        check(a.publish(key, content), "publish said no")
+        check(a.publish(key, content), "publish failed")
         equal(a.get(key), content, f"text {number}")
         equal(b.eventually(key, content), content, f"text {number} read by another client")
         status, body, headers = run.node(0).request("GET", "/v1/cs/configs", dataId=key.data_id, group=key.group)
@@ -45,44 +45,44 @@ def unicode(run):
     listener = b.listen(key)
     run.settle(b)
     last = "settled 😀\r\n汉字"
-    check(a.publish(key, last), "publish said no")
-    listener.told(last)
+    check(a.publish(key, last), "publish failed")
+    listener.wait_notified(last)
     time.sleep(2)
-    equal(listener.contents().count(last), 1, "how often a listener was told of one change")
+    equal(listener.contents().count(last), 1, "notifications for one change")
 
 
 def refused(run, act, what):
-    """Checks that `act` is refused. Some SDKs report this with an error, others with an empty result."""
+    """Checks that `act` is rejected. Some SDKs report this with an error, others with an empty result."""
     try:
         answer = act()
-    except (SdkError, Gone) as error:
-        run.said(error)
+    except (SdkError, ClientUnavailable) as error:
+        run.record_error(error)
         return
     check(not answer, f"{what} was allowed: {answer!r}")
 
 
 def login(run):
-    """Permissions apply to each client, wrong passwords are refused, and a revoked permission ends within seconds."""
+    """Permissions apply to each client, wrong passwords are rejected, and a revoked permission ends within seconds."""
     admin, key = run.client("admin"), run.key()
     check(admin.publish(key, "one"), "the administrator may not publish")
     name = f"reader-{key.data_id}"
     resource = f"public:{key.group}:config/{key.data_id}"
     reader = run.client("reader", node=1, login=run.cluster.user(name, resource, "r"))
-    equal(reader.eventually(key, "one"), "one", "what a reader reads")
+    equal(reader.eventually(key, "one"), "one", "read by a read-only user")
     listener = reader.listen(key)
     run.settle(reader)
-    refused(run, lambda: reader.publish(key, "two"), "a write of a reader")
+    refused(run, lambda: reader.publish(key, "two"), "a write by a read-only user")
     refused(run, lambda: reader.get(run.key()), "a read of another config")
     check(admin.publish(key, "three"), "the administrator may not publish")
-    listener.told("three")
+    listener.wait_notified("three")
     wrong = {"username": f"nobody-{key.data_id}", "password": "wrong"}
     refused(run, lambda: run.client("wrong", login=wrong).get(key), "a read with a wrong password")
     said = run.node(0).request("DELETE", "/v1/auth/permissions", role=name, resource=resource, action="r")
-    equal(said[0], 200, "taking the permission")
+    equal(said[0], 200, "revoking the permission")
     time.sleep(1.5)
     if not {"first", "snapshot"} & set(run.sdk.quirks):
         # The Rust SDK reads configs with a listener from memory. The Node SDK reads a local file if the server refuses.
-        refused(run, lambda: reader.get(key), "a read after the right was taken")
+        refused(run, lambda: reader.get(key), "a read after the permission was revoked")
 
 
 def expired(run):
@@ -98,7 +98,7 @@ def expired(run):
         check(worker.publish(key, f"change {number}"), "a write was refused")
         check(worker.get(key) is not None, "a read was refused")
         time.sleep(1)
-    listener.told(f"change {number}")
+    listener.wait_notified(f"change {number}")
 
 
 def size(bytes_):
@@ -107,11 +107,11 @@ def size(bytes_):
         # The server compresses the larger contents for SDKs that offer gzip. For the smaller one that saves too little.
         alphabet = string.ascii_letters + string.digits + " \n" if bytes_ < 1 << 20 else "abcdef \n"
         content = "".join(run.random.choices(alphabet, k=bytes_)) + "€"
-        check(a.publish(key, content, within=60), "publish said no")
+        check(a.publish(key, content, within=60), "publish failed")
         found = b.eventually(key, content)
         equal(md5(found or ""), md5(content), f"md5 of {bytes_:,} bytes")
 
-    case.__doc__ = f"A content of {bytes_:,} bytes goes in and comes out."
+    case.__doc__ = f"A content of {bytes_:,} bytes is published and read back."
     return case
 
 
@@ -125,11 +125,11 @@ def listen(run):
     for number in range(3):
         content = f"change {number}"
         a.publish(other, f"other {number}")
-        check(a.publish(key, content), "publish said no")
-        run.note(f"{listener.told(content) * 1000:.0f} ms")
+        check(a.publish(key, content), "publish failed")
+        run.note(f"{listener.wait_notified(content) * 1000:.0f} ms")
     check(
         all(not text or not text.startswith("other") for text in listener.contents()),
-        "told of a key it did not ask for",
+        "notifications for an unwatched key",
     )
 
 
@@ -142,7 +142,7 @@ def created(run):
     # The Java SDK 1.4 needs some seconds until it begins its second poll.
     time.sleep(8 if run.sdk.http else 1.5)
     a.publish(key, "born")
-    listener.told("born")
+    listener.wait_notified("born")
 
 
 def between(run):
@@ -167,8 +167,8 @@ def between(run):
         )
     for _, _, listening, publishing in calls:
         b.finish(listening)
-        check(a.finish(publishing), "publish said no")
-    # SDKs that poll include new keys only when the present poll has ended.
+        check(a.finish(publishing), "publish failed")
+    # SDKs that poll include new keys only when the current poll has ended.
     deadline = time.monotonic() + (40 if run.sdk.http else 15) * run.patience
     told = 0
     for key, listener, *_ in calls:
@@ -179,9 +179,9 @@ def between(run):
             equal(b.eventually(key, "new", within=left), "new", f"what the listener of {key.data_id} has")
             told += "new" in listener.contents()
         else:
-            listener.told("new", within=left)
+            listener.wait_notified("new", within=left)
             told += 1
-    run.note(f"{told} told")
+    run.note(f"{told} notifications")
 
 
 def held(run):
@@ -191,7 +191,7 @@ def held(run):
     listener = b.listen(key)
     run.settle(b)
     a.publish(key, "what it holds")
-    listener.told("what it holds")
+    listener.wait_notified("what it holds")
     # The client may report any of this machine's addresses, and every node must give the answer.
     wanted, last, deadline = f"what it holds:{md5('what it holds')}", None, time.monotonic() + 10 * run.patience
     while time.monotonic() < deadline:
@@ -202,7 +202,7 @@ def held(run):
             if last[0] == 200 and wanted in last[1]:
                 return
         time.sleep(0.2)
-    raise Broken(f"no client says that it holds {wanted!r}, only {str(last[:2])[:600]}")
+    raise CheckFailed(f"no client reports {wanted!r}, only {str(last[:2])[:600]}")
 
 
 def burst(run):
@@ -214,33 +214,33 @@ def burst(run):
     # After this notification the server certainly knows the listener. Some SDKs register it only after seconds, and
     # would then get the last content without a notification.
     a.publish(key, "warm")
-    listener.told("warm")
+    listener.wait_notified("warm")
     for number in range(50):
-        check(a.publish(key, f"burst {number}"), "publish said no")
-    listener.told("burst 49")
+        check(a.publish(key, f"burst {number}"), "publish failed")
+    listener.wait_notified("burst 49")
     time.sleep(1)
-    equal(listener.contents()[-1], "burst 49", "the last that the listener heard")
+    equal(listener.contents()[-1], "burst 49", "last notified content")
     numbers = [int(text.split()[1]) for text in listener.contents() if text and text.startswith("burst")]
-    equal(numbers, sorted(numbers), "the order in which changes were told")
-    run.note(f"{len(numbers)} told")
+    equal(numbers, sorted(numbers), "notification order")
+    run.note(f"{len(numbers)} notifications")
 
 
 def removal(run):
-    """A listener is notified of a removal as an empty content, and again when the config is published anew."""
+    """A listener is notified of a removal as an empty content, and again when the config is republished."""
     a, b, key = run.client("a", 0), run.client("b", 1), run.key()
     a.publish(key, "here")
     listener = b.listen(key)
     run.settle(b)
     a.publish(key, "still here")
-    listener.told("still here")
-    check(a.remove(key), "remove said no")
+    listener.wait_notified("still here")
+    check(a.remove(key), "remove failed")
     equal(a.eventually(key, None), None, "read after remove")
     if "removal" in run.sdk.quirks:
-        run.note("this SDK does not tell the removal itself")
+        run.note("this SDK does not report the removal itself")
     else:
-        listener.told(None)
+        listener.wait_notified(None)
     a.publish(key, "back")
-    listener.told("back")
+    listener.wait_notified("back")
 
 
 def cas(run):
@@ -262,45 +262,45 @@ def cas(run):
                 if racer.finish(call):
                     winners.append(content)
             except SdkError as error:
-                run.said(error)
-        equal(len(winners), 1, f"winners of lap {lap}: {winners}; losers were told {run.heard[-1:]}")
+                run.record_error(error)
+        equal(len(winners), 1, f"winners of lap {lap}: {winners}; losers got {run.heard[-1:]}")
         equal(racers[0].eventually(key, winners[0]), winners[0], "content after the race")
         current = winners[0]
     try:
-        check(not racers[1].finish(racers[1].begin_cas(key, "stale", md5("start"))), "a stale md5 won")
+        check(not racers[1].finish(racers[1].begin_cas(key, "stale", md5("start"))), "a stale md5 was accepted")
     except SdkError as error:
-        run.said(error)
+        run.record_error(error)
     equal(racers[0].get(key), current, "content after a stale compare-and-set")
-    check(racers[2].finish(racers[2].begin_cas(key, "right", md5(current))), "the right md5 lost")
+    check(racers[2].finish(racers[2].begin_cas(key, "right", md5(current))), "the current md5 was rejected")
 
 
 def namespaces(run):
     """For every call "" and "public" are the same namespace, and another namespace is separate."""
     for lap, spellings in enumerate((("", "public"), ("public", ""))):
-        # Each round uses new clients, since SDKs that poll include new keys only when the present poll has ended.
+        # Each round uses new clients, since SDKs that poll include new keys only when the current poll has ended.
         writer, reader = (run.client(f"{spelling or 'empty'}{lap}", namespace=spelling) for spelling in spellings)
         own, key = run.client(f"own{lap}", namespace="sdk-own"), run.key()
-        check(writer.publish(key, "first"), "publish said no")
+        check(writer.publish(key, "first"), "publish failed")
         equal(reader.eventually(key, "first"), "first", "read with the other spelling")
         equal(own.get(key), None, "read from another namespace")
         own.publish(key, "mine")
         listeners = [reader.listen(key), writer.listen(key), own.listen(key)]
         run.settle(reader, writer, own)
         writer.publish(key, "second")
-        listeners[0].told("second")
-        listeners[1].told("second")
+        listeners[0].wait_notified("second")
+        listeners[1].wait_notified("second")
         own.publish(key, "mine too")
-        listeners[2].told("mine too")
-        check("second" not in listeners[2].contents(), "told across namespaces")
+        listeners[2].wait_notified("mine too")
+        check("second" not in listeners[2].contents(), "notifications across namespaces")
         time.sleep(2)
         for listener in listeners[:2]:
-            equal(listener.contents().count("second"), 1, "how often a listener was told of one change")
+            equal(listener.contents().count("second"), 1, "notifications for one change")
         # The Java SDK 3 sends "public" for both. So the config is also written over HTTP with each spelling.
         for tenant in (None, "public"):
             run.cluster.publish(key.data_id, key.group, f"by tenant {tenant}", tenant=tenant)
             for listener in listeners[:2]:
-                listener.told(f"by tenant {tenant}")
-        check(reader.remove(key), "remove with the other spelling said no")
+                listener.wait_notified(f"by tenant {tenant}")
+        check(reader.remove(key), "remove with the other spelling failed")
         # A client with a listener may read from memory (Rust SDK), one without a listener cannot.
         fresh = run.client(f"fresh{lap}", namespace=spellings[0])
         equal(fresh.eventually(key, None), None, "read after a remove with the other spelling")
@@ -308,26 +308,26 @@ def namespaces(run):
 
 
 def beta(run):
-    """Only clients with the given addresses get a beta content. All others get the formal one."""
+    """Only clients with the given addresses get a beta content. All others get the stable one."""
     a, b, key = run.client("a"), run.client("b"), run.key()
     a.publish(key, "formal")
-    check(a.call("beta", key, content="for others", ips="192.0.2.77"), "publishing a beta said no")
+    check(a.call("beta", key, content="for others", ips="192.0.2.77"), "publishing a beta failed")
     time.sleep(1)
-    equal(b.get(key), "formal", "what an address outside of the beta reads")
+    equal(b.get(key), "formal", "read from a non-beta address")
     listener = b.listen(key)
     run.settle(b)
-    check(a.call("beta", key, content="for me", ips=",".join(run.own_addresses())), "publishing a beta said no")
-    listener.told("for me")
-    equal(b.get(key), "for me", "what an address of the beta reads")
+    check(a.call("beta", key, content="for me", ips=",".join(run.own_addresses())), "publishing a beta failed")
+    listener.wait_notified("for me")
+    equal(b.get(key), "for me", "read from a beta address")
 
 
 def tag(run):
-    """Only clients that request a tag get its content. The formal content stays unchanged."""
+    """Only clients that request a tag get its content. The stable content stays unchanged."""
     a, key = run.client("a"), run.key()
     a.publish(key, "formal")
-    check(a.call("tag", key, content="tagged", tag="blue"), "publishing a tag said no")
+    check(a.call("tag", key, content="tagged", tag="blue"), "publishing a tag failed")
     time.sleep(1)
-    equal(a.get(key), "formal", "what a client without the tag reads")
+    equal(a.get(key), "formal", "read without the tag")
     where = {"dataId": key.data_id, "group": key.group}
     equal(run.node(0).request("GET", "/v1/cs/configs", tag="blue", **where)[:2], (200, "tagged"), "read with the tag")
 
@@ -344,22 +344,25 @@ def fuzzy(run):
     pattern = run.key("fuzzy-yes-*")._replace(data_id=f"fuzzy-yes-{run.name}*")
     listener = b.listen(pattern, op="fuzzy")
 
-    def told(key, change):
+    def expect_event(key, change):
         event = listener.wait(lambda event: (event["dataId"], event["change"]) == (key.data_id, change))
-        check(event, f"not told {change} of {key.data_id}: {listener.events()}")
+        check(event, f"no {change} event for {key.data_id}: {listener.events()}")
 
     for key in there:
-        told(key, "ADD_CONFIG")
+        expect_event(key, "ADD_CONFIG")
     late = run.key("fuzzy-yes-")
     a.publish(late, "x")
-    told(late, "ADD_CONFIG")
+    expect_event(late, "ADD_CONFIG")
     a.remove(late)
-    told(late, "DELETE_CONFIG")
-    check(all(event["dataId"].startswith("fuzzy-yes-") for event in listener.events()), "told of what does not match")
+    expect_event(late, "DELETE_CONFIG")
+    check(
+        all(event["dataId"].startswith("fuzzy-yes-") for event in listener.events()),
+        "notifications for non-matching configs",
+    )
 
 
-def taken(run, client, key, op="lock", within=15, **fields):
-    """Tries to get a lock until it is given. Returns False after the time limit."""
+def try_acquire(run, client, key, op="lock", within=15, **fields):
+    """Retries until the lock is acquired. Returns False on timeout."""
     deadline = time.monotonic() + within
     while time.monotonic() < deadline:
         try:
@@ -375,32 +378,32 @@ def taken(run, client, key, op="lock", within=15, **fields):
 def lock(run):
     """Only one of two clients gets a lock. The other one gets it after a release or the end of the owner."""
     a, b, key = run.client("a", 0), run.client("b", 1), run.key()
-    check(taken(run, a, key), "nobody holds it, and it was not given")
-    check(not b.call("lock", key), "two hold it")
-    check(a.call("unlock", key), "its holder could not give it back")
-    check(taken(run, b, key, within=5), "it is free, and was not given")
+    check(try_acquire(run, a, key), "could not acquire a free lock")
+    check(not b.call("lock", key), "two clients hold the lock")
+    check(a.call("unlock", key), "the holder could not release the lock")
+    check(try_acquire(run, b, key, within=5), "could not acquire the released lock")
     b.call("leave", key)
-    check(taken(run, a, key, within=10), "its holder has gone, and it was not given")
+    check(try_acquire(run, a, key, within=10), "could not acquire the lock after its holder disconnected")
 
 
 def waiting(run):
     """A client holds a lock, taken twice, longer than the lease of 30 s. Another client waits, and gets the lock soon
     after the second release."""
     a, b, key = run.client("a", 0), run.client("b", 1), run.key()
-    check(taken(run, a, key, op="take", waitMs=1_000), "nobody holds it, and it was not given")
-    check(a.call("take", key, waitMs=1_000), "its holder could not take it again")
+    check(try_acquire(run, a, key, op="take", waitMs=1_000), "could not acquire a free lock")
+    check(a.call("take", key, waitMs=1_000), "the holder could not reenter the lock")
     time.sleep(33)
-    check(not b.call("take", key, waitMs=1_000), "two hold it")
+    check(not b.call("take", key, waitMs=1_000), "two clients hold the lock")
     waits = b.begin("take", key, waitMs=20_000)
     a.call("release", key)
     time.sleep(1)
-    check(not b.process.answered(waits), "given before the second release")
+    check(not b.process.answered(waits), "lock acquired before the second release")
     a.call("release", key)
     released = time.monotonic()
-    check(b.finish(waits), "it is free, and was not given")
+    check(b.finish(waits), "could not acquire the released lock")
     told = time.monotonic() - released
-    run.note(f"given {told:.2f} s after the release")
-    check(told < 2 * run.patience, f"the next in line got it only after {told:.1f} s")
+    run.note(f"lock acquired {told:.2f} s after the release")
+    check(told < 2 * run.patience, f"the waiter acquired the lock only after {told:.1f} s")
 
 
 def many(count):
@@ -416,7 +419,7 @@ def many(count):
         # The Rust SDK does not report the first content, so only existing configs can cause two notifications there.
         among = range(0, wanted, 10) if "first" in run.sdk.quirks else range(wanted)
         chosen = sorted({*run.random.sample(among, 30), among[0], among[-1]})
-        # The time limit is shorter than a long poll (29.5 s), since the next poll would find the change by comparison.
+        # The timeout is shorter than a long poll (29.5 s), since the next poll would find the change by comparison.
         within = 10 + count / 300
         # There are two rounds. Changes of the first may be found by a comparison; those of the second require
         # notifications. Every poll begins with a comparison, so the next poll needs time to begin before the second
@@ -424,18 +427,18 @@ def many(count):
         for lap in range(2):
             time.sleep(2 * run.patience if lap and run.sdk.http else 0)
             for index in chosen:
-                check(a.publish(keys[index], f"new {lap} {index}"), "publish said no")
+                check(a.publish(keys[index], f"new {lap} {index}"), "publish failed")
             for index in chosen:
-                listeners[index].told(f"new {lap} {index}", within)
+                listeners[index].wait_notified(f"new {lap} {index}", within)
         wrong = [
             index
             for index, listener in enumerate(listeners)
             if index not in chosen and any(text and text != "old" for text in listener.contents())
         ]
-        equal(wrong, [], "keys that were told of a change they did not have")
-        run.note(f"listening and told after {time.monotonic() - began:.1f} s")
+        equal(wrong, [], "notifications for unchanged keys")
+        run.note(f"listening and notified after {time.monotonic() - began:.1f} s")
 
-    case.__doc__ = f"{count:,} listened keys: a change of any one is told, and of no other."
+    case.__doc__ = f"{count:,} listened keys: only changed keys are notified."
     return case
 
 
@@ -447,49 +450,49 @@ def kill(run):
     listener = client.listen(key)
     run.settle(client)
     run.cluster.publish(key.data_id, key.group, "change 0")
-    listener.told("change 0")
-    victim = run.seat(client)
+    listener.wait_notified("change 0")
+    victim = run.connected_node(client)
     victim.kill()
     killed = time.monotonic()
     try:
         run.cluster.publish(key.data_id, key.group, "after the kill")
         written = time.monotonic()
-        listener.told("after the kill", within=run.sdk.back(10))
+        listener.wait_notified("after the kill", within=run.sdk.reconnect_timeout(10))
         run.note(
-            f"write {written - killed:.1f} s, told {time.monotonic() - killed:.1f} s "
+            f"write {written - killed:.1f} s, notified {time.monotonic() - killed:.1f} s "
             f"after the kill of node {victim.number}"
         )
         equal(client.eventually(key, "after the kill"), "after the kill", "read after the kill")
-        check(client.publish(key, "by the client", within=30), "publish after the kill said no")
-        listener.told("by the client")
+        check(client.publish(key, "by the client", within=30), "publish after the kill failed")
+        listener.wait_notified("by the client")
     finally:
         victim.start()
         run.cluster.wait_ready()
     run.cluster.publish(key.data_id, key.group, "healed")
-    listener.told("healed", within=run.sdk.back(10))
+    listener.wait_notified("healed", within=run.sdk.reconnect_timeout(10))
 
 
 def stop(run):
-    """A stopped node ends with code 0. Its clients move at once, and learn of the next change within 5 s."""
+    """A stopped node exits with code 0. Its clients reconnect immediately, and get the next change within 5 s."""
     key = run.key()
     run.cluster.publish(key.data_id, key.group, "before")
     client = run.client("a", servers=run.cluster.addresses)
     listener = client.listen(key)
     run.settle(client)
     run.cluster.publish(key.data_id, key.group, "change 0")
-    listener.told("change 0")
-    victim = run.seat(client)
+    listener.wait_notified("change 0")
+    victim = run.connected_node(client)
     try:
         code = victim.stop()
-        equal(code, 0, "exit code of a node that was told to stop")
+        equal(code, 0, "exit code of a node after SIGTERM")
         stopped = time.monotonic()
         run.cluster.publish(key.data_id, key.group, "after the stop")
-        listener.told("after the stop", within=run.sdk.back(5))
-        run.note(f"told {time.monotonic() - stopped:.1f} s after the stop of node {victim.number}")
+        listener.wait_notified("after the stop", within=run.sdk.reconnect_timeout(5))
+        run.note(f"notified {time.monotonic() - stopped:.1f} s after the stop of node {victim.number}")
         # The client has reconnected and compared its contents by now. So this change requires a notification.
         time.sleep(2)
         run.cluster.publish(key.data_id, key.group, "settled")
-        listener.told("settled")
+        listener.wait_notified("settled")
     finally:
         victim.start()
         run.cluster.wait_ready()
@@ -499,11 +502,11 @@ def rolling(run):
     """Three nodes are restarted in turn during writes. No acknowledged write is lost. The listener gets the last."""
     key = run.key()
     writer, reader = (run.client(name, servers=run.cluster.addresses) for name in ("writer", "reader"))
-    check(writer.publish(key, "count 0"), "publish said no")
+    check(writer.publish(key, "count 0"), "publish failed")
     listener = reader.listen(key)
     run.settle(reader)
-    check(writer.publish(key, "warm"), "publish said no")
-    listener.told("warm")
+    check(writer.publish(key, "warm"), "publish failed")
+    listener.wait_notified("warm")
     state = {"acknowledged": 0, "unknown": [], "refused": 0}
     over = threading.Event()
 
@@ -516,7 +519,7 @@ def rolling(run):
                     state["acknowledged"], state["unknown"] = number, []
                     continue
             except SdkError as error:
-                run.said(error)
+                run.record_error(error)
             state["refused"] += 1
             state["unknown"].append(number)
             time.sleep(0.05)
@@ -538,21 +541,21 @@ def rolling(run):
     finally:
         over.set()
         thread.join()
-    check(writer.publish(key, "the end"), "publish after the restarts said no")
-    listener.told("the end", within=run.sdk.back(10))
+    check(writer.publish(key, "the end"), "publish after the restarts failed")
+    listener.wait_notified("the end", within=run.sdk.reconnect_timeout(10))
     numbers = [int(text.split()[1]) for text in listener.contents() if text and text.startswith("count")]
-    equal(numbers, sorted(numbers), "the order in which changes were told")
-    run.note(f"{state['acknowledged']} writes, {state['refused']} refused, {len(numbers)} told")
+    equal(numbers, sorted(numbers), "notification order")
+    run.note(f"{state['acknowledged']} writes, {state['refused']} refused, {len(numbers)} notifications")
 
 
 def restart(run):
     """A single node is stopped or killed, and started again. Each time the client and its listener work again."""
     client, key, node = run.client("a"), run.key(), run.node(0)
-    check(client.publish(key, "before"), "publish said no")
+    check(client.publish(key, "before"), "publish failed")
     listener = client.listen(key)
     run.settle(client)
-    check(client.publish(key, "warm"), "publish said no")
-    listener.told("warm")
+    check(client.publish(key, "warm"), "publish failed")
+    listener.wait_notified("warm")
     for number, end in enumerate((node.stop, node.kill)):
         end()
         node.start()
@@ -560,18 +563,18 @@ def restart(run):
         content = f"after restart {number}"
         run.cluster.publish(key.data_id, key.group, content)
         back = time.monotonic()
-        listener.told(content, within=run.sdk.back(15))
-        run.note(f"told {time.monotonic() - back:.1f} s after it serves again")
+        listener.wait_notified(content, within=run.sdk.reconnect_timeout(15))
+        run.note(f"notified {time.monotonic() - back:.1f} s after it serves again")
         equal(client.eventually(key, content), content, "read after the restart")
-        check(client.publish(key, f"by the client {number}", within=30), "publish after the restart said no")
-        listener.told(f"by the client {number}")
+        check(client.publish(key, f"by the client {number}", within=30), "publish after the restart failed")
+        listener.wait_notified(f"by the client {number}")
 
 
 def md5(text):
     return hashlib.md5(text.encode()).hexdigest()
 
 
-# Name, function, part of the run that includes the case (`fast`: every run), required number of nodes (0: any).
+# Name, function, test tier (`fast`: every run), required number of nodes (0: any).
 CASES = [
     ("basics", basics, "fast", 0),
     ("unicode", unicode, "fast", 0),

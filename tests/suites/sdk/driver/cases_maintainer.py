@@ -23,7 +23,7 @@ def methods(area):
     return case
 
 
-# Name, function, part of the run that includes the case, required number of nodes (0: any).
+# Name, function, test tier, required number of nodes (0: any).
 CASES = [
     ("m-config", methods("config"), "fast", 0),
     ("m-naming", methods("naming"), "fast", 0),

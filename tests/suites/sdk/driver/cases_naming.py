@@ -3,8 +3,8 @@
 import time
 
 from client import SdkError
-from harness import Broken, check, equal
-from naming import Watch, colleague, everywhere, instance, names, registry, service, where
+from harness import CheckFailed, check, equal
+from naming import Watch, instance, instance_request, names, registry, service, wait_on_all_nodes, where
 
 
 def register(run):
@@ -14,16 +14,16 @@ def register(run):
     a.register(shop, one)
     a.eventually(shop, [one])
     b.eventually(shop, [one])
-    everywhere(run, shop, [one])
+    wait_on_all_nodes(run, shop, [one])
     changed = instance(1, weight=0.5, metadata={"zone": "c"})
     a.register(shop, changed)
     a.eventually(shop, [changed])
-    b.eventually(shop, [changed], within=run.sdk.told)
-    everywhere(run, shop, [changed])
+    b.eventually(shop, [changed], within=run.sdk.push_timeout)
+    wait_on_all_nodes(run, shop, [changed])
     a.deregister(shop, one)
-    everywhere(run, shop, [])
+    wait_on_all_nodes(run, shop, [])
     if "empties" not in run.sdk.quirks:
-        b.eventually(shop, [], within=run.sdk.told)
+        b.eventually(shop, [], within=run.sdk.push_timeout)
     # Deregistering an instance that does not exist succeeds.
     a.deregister(shop, one)
 
@@ -34,21 +34,21 @@ def batch(run):
     all_ = [instance(number, weight=float(number), metadata={"n": str(number)}) for number in range(1, 6)]
     watch = b.subscribe(shop)
     a.batch(shop, all_)
-    everywhere(run, shop, all_)
-    watch.until(all_, run.sdk.told)
+    wait_on_all_nodes(run, shop, all_)
+    watch.until(all_, run.sdk.push_timeout)
     fewer = [all_[1], all_[3]]
     a.batch(shop, fewer)
-    everywhere(run, shop, fewer)
-    watch.until(fewer, run.sdk.told)
+    wait_on_all_nodes(run, shop, fewer)
+    watch.until(fewer, run.sdk.push_timeout)
     if "unbatch" not in run.sdk.quirks:
-        check(a.call("unbatch", shop, instances=[all_[3]]), "taking one out of a batch said no")
-        everywhere(run, shop, [all_[1]])
-        watch.until([all_[1]], run.sdk.told)
+        check(a.call("unbatch", shop, instances=[all_[3]]), "deregistering one instance of a batch failed")
+        wait_on_all_nodes(run, shop, [all_[1]])
+        watch.until([all_[1]], run.sdk.push_timeout)
     # A single registration replaces the batch, since a client has one set of instances per service.
     alone = instance(9)
     a.batch(shop, [alone])
-    everywhere(run, shop, [alone])
-    b.eventually(shop, [alone], within=run.sdk.told)
+    wait_on_all_nodes(run, shop, [alone])
+    b.eventually(shop, [alone], within=run.sdk.push_timeout)
 
 
 def subscribe(run):
@@ -57,34 +57,34 @@ def subscribe(run):
     first, second = instance(1), instance(2)
     nothing_yet = b.subscribe(other)
     a.register(shop, first)
-    everywhere(run, shop, [first])
+    wait_on_all_nodes(run, shop, [first])
     watch = b.subscribe(shop)
     if "initial" in run.sdk.quirks:
         time.sleep(3)
     else:
-        watch.until([first], run.sdk.told)
+        watch.until([first], run.sdk.push_timeout)
     c = registry(run, "c", 2)
     c.register(shop, second)
-    took = [watch.until([first, second], run.sdk.told)]
+    took = [watch.until([first, second], run.sdk.push_timeout)]
     changed = instance(2, metadata={"color": "blue"}, weight=3.0)
     c.register(shop, changed)
-    took.append(watch.until([first, changed], run.sdk.told))
+    took.append(watch.until([first, changed], run.sdk.push_timeout))
     c.deregister(shop, changed)
-    took.append(watch.until([first], run.sdk.told))
+    took.append(watch.until([first], run.sdk.push_timeout))
     if "empties" not in run.sdk.quirks:
         a.deregister(shop, first)
-        took.append(watch.until([], run.sdk.told))
+        took.append(watch.until([], run.sdk.push_timeout))
         a.register(shop, first)
-        took.append(watch.until([first], run.sdk.told))
+        took.append(watch.until([first], run.sdk.push_timeout))
     run.note(f"{max(took) * 1000:.0f} ms at most")
-    check(not any(hosts for _, hosts in nothing_yet.lists()), "told of another service")
+    check(not any(hosts for _, hosts in nothing_yet.lists()), "notifications for another service")
     told = len(watch.lists())
     watch.close()
     c.register(shop, second)
-    everywhere(run, shop, [first, second])
+    wait_on_all_nodes(run, shop, [first, second])
     time.sleep(2)
     if "stays subscribed" not in run.sdk.quirks:
-        equal(len(watch.lists()), told, "lists told after the subscription ended")
+        equal(len(watch.lists()), told, "lists pushed after the subscription ended")
 
 
 def idle(run):
@@ -93,23 +93,23 @@ def idle(run):
     one = instance(1)
     a.register(shop, one)
     watch = b.subscribe(shop)
-    everywhere(run, shop, [one])
+    wait_on_all_nodes(run, shop, [one])
     if "initial" not in run.sdk.quirks:
-        watch.until([one], run.sdk.told)
+        watch.until([one], run.sdk.push_timeout)
     time.sleep(2)
     told = len(watch.lists())
     for _ in range(5):
         a.register(shop, one)
     # The Node SDK would learn of a change with its next poll.
-    time.sleep(run.sdk.told)
-    equal(len(watch.lists()), told, "lists told while nothing changed")
+    time.sleep(run.sdk.push_timeout)
+    equal(len(watch.lists()), told, "lists pushed while nothing changed")
 
 
 def select(run):
     """Only healthy instances with a weight above 0 are selected, and those with a higher weight more often."""
     a, shop = registry(run, "a"), service(run)
     light, heavy, resting = instance(1), instance(2, weight=9.0), instance(3, weight=0.0)
-    # This instance gets no beats. It becomes unhealthy after 2 s and is removed after a minute.
+    # This instance gets no heartbeats. It becomes unhealthy after 2 s and is removed after a minute.
     ill = instance(
         4,
         metadata={
@@ -120,20 +120,23 @@ def select(run):
     )
     for one in (light, heavy):
         registry(run, f"of-{where(one)}").register(shop, one)
-    colleague(run.node(0), "POST", shop, resting)
-    colleague(run.node(1), "POST", shop, ill)
+    instance_request(run.node(0), "POST", shop, resting)
+    instance_request(run.node(1), "POST", shop, ill)
     ill = {**ill, "healthy": False}
-    everywhere(run, shop, [light, heavy, resting, ill])
+    wait_on_all_nodes(run, shop, [light, heavy, resting, ill])
     wanted = [light, heavy, resting] if "weightless" in run.sdk.quirks else [light, heavy]
-    a.eventually(shop, wanted, within=run.sdk.told, read=a.select)
+    a.eventually(shop, wanted, within=run.sdk.push_timeout, read=a.select)
     if "both healths" not in run.sdk.quirks:
-        equal(names(a.select(shop, healthy=False)), [where(ill)], "what is selected of those that are ill")
+        equal(names(a.select(shop, healthy=False)), [where(ill)], "selected unhealthy instances")
     if "pick" in run.sdk.quirks:
         return
     picked = a.call("pick", shop, count=300)
-    equal(sorted(picked), [where(light), where(heavy)], "who was picked")
+    equal(sorted(picked), [where(light), where(heavy)], "selected instances")
     # 270 expected, standard deviation 5.2.
-    check(238 <= picked[where(heavy)] <= 299, f"of 300 picks the nine times heavier one got {picked[where(heavy)]}")
+    check(
+        238 <= picked[where(heavy)] <= 299,
+        f"of 300 picks the instance with nine times the weight got {picked[where(heavy)]}",
+    )
 
 
 def disabled(run):
@@ -143,22 +146,22 @@ def disabled(run):
     a.register(shop, one)
     registry(run, "c").register(shop, off)
     registry(run, "d").register(shop, two)
-    everywhere(run, shop, [one, two])
+    wait_on_all_nodes(run, shop, [one, two])
     b.eventually(shop, [one, two])
     # This must be a new client, since the Go and Python SDKs do not report a list that they already know.
     watch = registry(run, "watcher", 1).subscribe(shop)
     if "initial" in run.sdk.quirks:
         time.sleep(3)
     else:
-        watch.until([one, two], run.sdk.told)
-    colleague(run.node(2), "PUT", shop, {**two, "enabled": False})
-    everywhere(run, shop, [one])
-    watch.until([one], run.sdk.told)
+        watch.until([one, two], run.sdk.push_timeout)
+    instance_request(run.node(2), "PUT", shop, {**two, "enabled": False})
+    wait_on_all_nodes(run, shop, [one])
+    watch.until([one], run.sdk.push_timeout)
     a.register(shop, {**one, "metadata": {"again": "1"}})
-    everywhere(run, shop, [{**one, "metadata": {"again": "1"}}])
-    colleague(run.node(1), "PUT", shop, two)
-    everywhere(run, shop, lambda hosts: names(hosts) == [where(one), where(two)])
-    watch.until(watch.has(where(one), where(two)), run.sdk.told)
+    wait_on_all_nodes(run, shop, [{**one, "metadata": {"again": "1"}}])
+    instance_request(run.node(1), "PUT", shop, two)
+    wait_on_all_nodes(run, shop, lambda hosts: names(hosts) == [where(one), where(two)])
+    watch.until(watch.has(where(one), where(two)), run.sdk.push_timeout)
 
 
 def clusters(run):
@@ -168,25 +171,25 @@ def clusters(run):
     a.register(shop, east)
     b.register(shop, west)
     c.register(shop, both)
-    everywhere(run, shop, [east, west, both])
-    everywhere(run, shop, [east], clusters="EAST")
-    everywhere(run, shop, [east, both], clusters="EAST,BOTH")
-    everywhere(run, shop, [], clusters="NORTH")
+    wait_on_all_nodes(run, shop, [east, west, both])
+    wait_on_all_nodes(run, shop, [east], clusters="EAST")
+    wait_on_all_nodes(run, shop, [east, both], clusters="EAST,BOTH")
+    wait_on_all_nodes(run, shop, [], clusters="NORTH")
     reader = registry(run, "reader", 1)
-    reader.eventually(shop, [east], "EAST", within=run.sdk.told)
-    reader.eventually(shop, [east, both], "EAST", "BOTH", within=run.sdk.told)
-    reader.eventually(shop, [west], "WEST", within=run.sdk.told, read=reader.select)
+    reader.eventually(shop, [east], "EAST", within=run.sdk.push_timeout)
+    reader.eventually(shop, [east, both], "EAST", "BOTH", within=run.sdk.push_timeout)
+    reader.eventually(shop, [west], "WEST", within=run.sdk.push_timeout, read=reader.select)
     watch = registry(run, "watcher", 2).subscribe(shop, "EAST")
     if "initial" in run.sdk.quirks:
         time.sleep(3)
     else:
-        watch.until([east], run.sdk.told)
+        watch.until([east], run.sdk.push_timeout)
     changed = instance(1, cluster="EAST", metadata={"v": "2"})
     b.register(shop, instance(2, cluster="WEST", metadata={"v": "2"}))
     a.register(shop, changed)
-    watch.until([changed], run.sdk.told)
+    watch.until([changed], run.sdk.push_timeout)
     told = {where(one) for _, hosts in watch.lists() for one in hosts}
-    equal(told, {where(east)}, "who a subscriber of one cluster was told of")
+    equal(told, {where(east)}, "instances pushed to a subscriber of one cluster")
 
 
 def groups(run):
@@ -202,21 +205,21 @@ def groups(run):
     seats[""].register(shop, mine)
     seats["public"].register(default, theirs)
     seats["sdk-own"].register(shop, elsewhere)
-    everywhere(run, shop, [mine])
-    everywhere(run, shop, [mine], namespace="public")
-    everywhere(run, default, [theirs])
-    everywhere(run, shop, [elsewhere], namespace="sdk-own")
+    wait_on_all_nodes(run, shop, [mine])
+    wait_on_all_nodes(run, shop, [mine], namespace="public")
+    wait_on_all_nodes(run, default, [theirs])
+    wait_on_all_nodes(run, shop, [elsewhere], namespace="sdk-own")
     for spelling in ("", "public"):
-        seats[spelling].eventually(shop, [mine], within=run.sdk.told)
-        seats[spelling].eventually(default, [theirs], within=run.sdk.told)
-    seats["sdk-own"].eventually(shop, [elsewhere], within=run.sdk.told)
+        seats[spelling].eventually(shop, [mine], within=run.sdk.push_timeout)
+        seats[spelling].eventually(default, [theirs], within=run.sdk.push_timeout)
+    seats["sdk-own"].eventually(shop, [elsewhere], within=run.sdk.push_timeout)
     equal(seats["sdk-own"].instances(default), [], "a group of another namespace")
     if "initial" in run.sdk.quirks or "one ear" in run.sdk.quirks:
         return
     for spelling, wanted in (("", mine), ("public", mine), ("sdk-own", elsewhere)):
-        watches[spelling].until([wanted], run.sdk.told)
+        watches[spelling].until([wanted], run.sdk.push_timeout)
         told = {where(one) for _, hosts in watches[spelling].lists() for one in hosts}
-        equal(told, {where(wanted)}, f"who a subscriber in {spelling!r} was told of")
+        equal(told, {where(wanted)}, f"instances pushed to a subscriber in {spelling!r}")
 
 
 def services(run):
@@ -228,7 +231,7 @@ def services(run):
     for number, shop in enumerate(shops):
         a.register(shop, instance(number + 1))
     for shop in shops:
-        everywhere(run, shop, lambda hosts: len(hosts) == 1)
+        wait_on_all_nodes(run, shop, lambda hosts: len(hosts) == 1)
     found = []
     for page, wanted in ((1, 3), (2, 3), (3, 1), (4, 0)):
         answer = b.call("services", shops[0], pageNo=page, pageSize=3)
@@ -245,23 +248,23 @@ def watch(run):
     there = [service(run, f"{prefix}-") for _ in range(3)]
     for number, shop in enumerate([*there, service(run, "unwatched-")]):
         a.register(shop, instance(number + 1))
-        everywhere(run, shop, lambda hosts: len(hosts) == 1)
+        wait_on_all_nodes(run, shop, lambda hosts: len(hosts) == 1)
     listener = Watch(b, f"{b.name}/fuzzy")
     b.call("fuzzy", there[0]._replace(name=f"{prefix}*"), listener=listener.name)
 
-    def told(shop, change):
+    def expect_event(shop, change):
         event = listener.wait(lambda event: (event["service"], event["change"]) == (shop.name, change))
-        check(event, f"not told {change} of {shop.name}: {listener.events()}")
+        check(event, f"no {change} event for {shop.name}: {listener.events()}")
 
     for shop in there:
-        told(shop, "ADD_SERVICE")
+        expect_event(shop, "ADD_SERVICE")
     late = service(run, f"{prefix}-")
     a.register(late, instance(8))
-    told(late, "ADD_SERVICE")
+    expect_event(late, "ADD_SERVICE")
     a.deregister(late, instance(8))
-    told(late, "DELETE_SERVICE")
+    expect_event(late, "DELETE_SERVICE")
     wrong = [event for event in listener.events() if not event["service"].startswith(prefix)]
-    equal(wrong, [], "told of services that do not match")
+    equal(wrong, [], "notifications for services that do not match")
 
 
 def kinds(run):
@@ -275,34 +278,36 @@ def kinds(run):
 
     a.register(shop, one)
     a.register(shop, two)
-    everywhere(run, shop, listens)
+    wait_on_all_nodes(run, shop, listens)
     watch = b.subscribe(shop)
     try:
         a.register(shop, instance(3))
         # The server must refuse this. HTTP SDKs report the error; gRPC SDKs may ignore it and keep the instance
         # locally.
-        everywhere(run, shop, listens)
-    except (SdkError, Broken) as error:
-        run.said(error)
+        wait_on_all_nodes(run, shop, listens)
+    except (SdkError, CheckFailed) as error:
+        run.record_error(error)
     process.kill()
     # An ephemeral instance of a gRPC client would have been removed long before.
     time.sleep(5)
-    everywhere(run, shop, listens)
+    wait_on_all_nodes(run, shop, listens)
     if len(run.cluster.nodes) == 1:
         run.node(0).kill()
         run.node(0).start()
         run.cluster.wait_ready()
-        everywhere(run, shop, listens, within=20)
-    kept = b.returned(lambda: b.instances(shop))
+        wait_on_all_nodes(run, shop, listens, within=20)
+    kept = b.retry(lambda: b.instances(shop))
     check(any(one_["metadata"] == {"kept": "yes"} for one_ in kept), f"metadata was lost: {kept}")
-    b.returned(lambda: b.deregister(shop, two))
-    everywhere(run, shop, lambda hosts: names(hosts) == [where(one)])
-    watch.until(watch.has(where(one)), run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.told + 5)))
+    b.retry(lambda: b.deregister(shop, two))
+    wait_on_all_nodes(run, shop, lambda hosts: names(hosts) == [where(one)])
+    watch.until(
+        watch.has(where(one)), run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.push_timeout + 5))
+    )
     b.deregister(shop, one)
-    everywhere(run, shop, [])
+    wait_on_all_nodes(run, shop, [])
 
 
-# Name, function, part of the run that includes the case, required number of nodes (0: any).
+# Name, function, test tier, required number of nodes (0: any).
 CASES = [
     ("register", register, "fast", 0),
     ("batch", batch, "fast", 0),

@@ -2,17 +2,17 @@
 
 import time
 
-from harness import Broken, check, equal
-from naming import Witness, everywhere, instance, listed, names, registry, service, where
+from harness import CheckFailed, check, equal
+from naming import ServicePoller, instance, listed, names, registry, service, wait_on_all_nodes, where
 
-# Timeouts for SDKs that send beats. Without beats the instance is unhealthy after 3 s and removed after 6 s. The server
+# Timeouts for SDKs with heartbeats: a silent instance is unhealthy after 3 s and removed after 6 s. The server
 # checks this every 5 s.
 SOON = {
     "preserved.heart.beat.interval": "1000",
     "preserved.heart.beat.timeout": "3000",
     "preserved.ip.delete.timeout": "6000",
 }
-# Longer timeouts: unhealthy after 8 s, removed after 12 s. The Node SDK uses one interval for the beats of all
+# Longer timeouts: unhealthy after 8 s, removed after 12 s. The Node SDK uses one interval for the heartbeats of all
 # instances, up to 5 s.
 LATER = {
     "preserved.heart.beat.interval": "4000",
@@ -25,8 +25,8 @@ GRACE = 45
 MOVING = 5
 
 
-def mortal(run, number, **more):
-    """An instance whose loss is noticed soon, whether its SDK uses beats or a connection."""
+def short_lived_instance(run, number, **more):
+    """An instance whose loss is noticed soon, whether its SDK uses heartbeats or a connection."""
     return instance(number, metadata=SOON if run.sdk.http else {}, **more)
 
 
@@ -35,76 +35,76 @@ def end(run):
     return 6 + 5 + 2 if run.sdk.http else 5
 
 
-def again(run):
+def resubscribe_timeout(run):
     """Maximum time in seconds until a subscriber is notified of a change after its connection broke."""
-    return run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.told))
+    return run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.push_timeout))
 
 
-def steady(run, shop, wanted):
-    """Waits until every node lists the instances, also after the first beat. The Node SDK sends it after 10 s."""
-    everywhere(run, shop, wanted)
+def wait_until_stable(run, shop, wanted):
+    """Waits until every node lists the instances, also after the first heartbeat. The Node SDK sends it after 10 s."""
+    wait_on_all_nodes(run, shop, wanted)
     if "late beat" in run.sdk.quirks:
         time.sleep(12)
-        everywhere(run, shop, wanted)
+        wait_on_all_nodes(run, shop, wanted)
 
 
 def gone(run):
     """After kill -9 of a process every node soon removes its instance. Another instance stays listed throughout."""
     process = run.another("provider")
     victim, stays, shop = registry(run, "victim", 0, process=process), registry(run, "stays", 1), service(run)
-    one, two = mortal(run, 1), mortal(run, 2)
+    one, two = short_lived_instance(run, 1), short_lived_instance(run, 2)
     victim.register(shop, one)
     stays.register(shop, two)
-    steady(run, shop, [one, two])
+    wait_until_stable(run, shop, [one, two])
     watch = registry(run, "watcher", 2).subscribe(shop)
     if "initial" not in run.sdk.quirks:
-        watch.until([one, two], run.sdk.told)
+        watch.until([one, two], run.sdk.push_timeout)
     process.kill()
     killed = time.monotonic()
-    everywhere(run, shop, [two], within=end(run))
+    wait_on_all_nodes(run, shop, [two], within=end(run))
     run.note(f"gone after {time.monotonic() - killed:.1f} s")
-    watch.until([two], run.sdk.told)
+    watch.until([two], run.sdk.push_timeout)
     missing, _ = watch.gaps([two], killed)
-    equal(missing, 0, "seconds for which a subscriber missed the one that lives")
+    equal(missing, 0, "seconds for which a subscriber missed the live instance")
 
 
 def owners(run):
     """Two processes register the same instance. It stays listed as long as one of them runs, and is then removed."""
     processes = [run.another(name) for name in ("first", "second")]
-    shop, one, other = service(run), mortal(run, 1), mortal(run, 2)
+    shop, one, other = service(run), short_lived_instance(run, 1), short_lived_instance(run, 2)
     for number, process in enumerate(processes):
         registry(run, f"owner{number}", number, process=process).register(shop, one)
     registry(run, "other", 2).register(shop, other)
-    steady(run, shop, [one, other])
+    wait_until_stable(run, shop, [one, other])
     watch = registry(run, "watcher", 2).subscribe(shop)
     if "initial" not in run.sdk.quirks:
-        watch.until([one, other], run.sdk.told)
-    witness = Witness(run, shop)
+        watch.until([one, other], run.sdk.push_timeout)
+    poller = ServicePoller(run, shop)
     try:
         began = time.monotonic()
         processes[0].kill()
         time.sleep(end(run) + 5)
-        everywhere(run, shop, [one, other])
-        seen = {"subscriber": watch.gaps([one, other], began), "query": witness.gaps([one, other], began)}
+        wait_on_all_nodes(run, shop, [one, other])
+        seen = {"subscriber": watch.gaps([one, other], began), "query": poller.gaps([one, other], began)}
     finally:
-        witness.close()
+        poller.close()
     for who, (missing, _) in seen.items():
         equal(missing, 0, f"seconds for which the instance was missing after one of its owners died, by {who}")
     processes[1].kill()
-    everywhere(run, shop, [other], within=end(run))
-    watch.until([other], run.sdk.told)
+    wait_on_all_nodes(run, shop, [other], within=end(run))
+    watch.until([other], run.sdk.push_timeout)
 
 
 def beats(run):
-    """SDKs of 1.x keep instances alive by beats. Without beats an instance becomes unhealthy and is then removed."""
+    """SDKs of 1.x keep instances alive by heartbeats. Without them an instance becomes unhealthy and then expires."""
     process = run.another("provider")
     provider, shop = registry(run, "provider", 0, process=process), service(run)
     usual, quick = instance(1), instance(2, metadata=LATER)
     provider.register(shop, usual)
     provider.register(shop, quick)
-    everywhere(run, shop, [usual, quick])
+    wait_on_all_nodes(run, shop, [usual, quick])
     watch = registry(run, "watcher", 1).subscribe(shop)
-    # This is longer than the default timeouts of 15 s and 30 s. The Node SDK sends its first beat after 10 s.
+    # This is longer than the default timeouts of 15 s and 30 s. The Node SDK sends its first heartbeat after 10 s.
     began = time.monotonic()
     while time.monotonic() < began + 38:
         time.sleep(0.5)
@@ -119,12 +119,14 @@ def beats(run):
             )
     process.kill()
     killed = time.monotonic()
-    everywhere(run, shop, [usual, {**quick, "healthy": False}], within=8 + 5 + 2)
+    wait_on_all_nodes(run, shop, [usual, {**quick, "healthy": False}], within=8 + 5 + 2)
     run.note(f"unhealthy after {time.monotonic() - killed:.1f} s")
-    everywhere(run, shop, [usual], within=12 + 5 + 2)
+    wait_on_all_nodes(run, shop, [usual], within=12 + 5 + 2)
     run.note(f"gone after {time.monotonic() - killed:.1f} s")
-    everywhere(run, shop, lambda hosts: names(hosts) == [where(usual)] and not hosts[0]["healthy"], within=15 + 5 + 2)
-    watch.until(lambda hosts: names(hosts) == [where(usual)] and not hosts[0]["healthy"], run.sdk.told)
+    wait_on_all_nodes(
+        run, shop, lambda hosts: names(hosts) == [where(usual)] and not hosts[0]["healthy"], within=15 + 5 + 2
+    )
+    watch.until(lambda hosts: names(hosts) == [where(usual)] and not hosts[0]["healthy"], run.sdk.push_timeout)
 
 
 def udp(run):
@@ -132,9 +134,9 @@ def udp(run):
     a, b, shop = registry(run, "a", 0), registry(run, "b", 1), service(run)
     stays = instance(1)
     a.register(shop, stays)
-    everywhere(run, shop, [stays])
+    wait_on_all_nodes(run, shop, [stays])
     watch = b.subscribe(shop)
-    watch.until([stays], run.sdk.told)
+    watch.until([stays], run.sdk.push_timeout)
     took = []
     for number in range(2, 5):
         a.register(shop, instance(number))
@@ -148,28 +150,28 @@ def restart(run):
     provider, watcher, shop, node = registry(run, "provider"), registry(run, "watcher"), service(run), run.node(0)
     one = instance(1)
     provider.register(shop, one)
-    steady(run, shop, [one])
+    wait_until_stable(run, shop, [one])
     watch = watcher.subscribe(shop)
     if "initial" not in run.sdk.quirks:
-        watch.until([one], run.sdk.told)
+        watch.until([one], run.sdk.push_timeout)
     for end_ in (node.stop, node.kill):
-        witness = Witness(run, shop)
+        poller = ServicePoller(run, shop)
         try:
             began = time.monotonic()
             end_()
             node.start()
             run.cluster.wait_ready()
             ready = time.monotonic()
-            everywhere(run, shop, [one], within=MOVING)
+            wait_on_all_nodes(run, shop, [one], within=MOVING)
             run.note(f"listed {time.monotonic() - ready:.1f} s after it serves again")
             time.sleep(3)
-            judge(run, watch, witness, [one], began, MOVING)
+            judge(run, watch, poller, [one], began, MOVING)
         finally:
-            witness.close()
+            poller.close()
     # The subscription must work again, too.
     second = instance(2)
     registry(run, "late").register(shop, second)
-    watch.until([one, second], again(run))
+    watch.until([one, second], resubscribe_timeout(run))
 
 
 def kill(run):
@@ -178,52 +180,52 @@ def kill(run):
     provider = registry(run, "provider", servers=run.cluster.addresses, process=process)
     one, two, three, four = (instance(number) for number in range(1, 5))
     provider.register(shop, one)
-    victim = run.node(1) if run.sdk.http else run.seat(provider, process)
+    victim = run.node(1) if run.sdk.http else run.connected_node(provider, process)
     rest = [node for node in run.cluster.nodes if node is not victim]
     registry(run, "second", servers=[node.address for node in rest]).register(shop, two)
     other = registry(run, "other", servers=[node.address for node in rest])
-    steady(run, shop, [one, two])
+    wait_until_stable(run, shop, [one, two])
     watches = [provider.subscribe(shop), registry(run, "watcher", servers=[rest[0].address]).subscribe(shop)]
     if "initial" not in run.sdk.quirks:
         for watch in watches:
-            watch.until([one, two], run.sdk.told)
-    witness = Witness(run, shop)
+            watch.until([one, two], run.sdk.push_timeout)
+    poller = ServicePoller(run, shop)
     try:
         began = time.monotonic()
         victim.kill()
         # This change comes before the clients of the killed node have subscribed again. They must still learn of it.
         other.register(shop, three)
         for watch in watches:
-            watch.until([one, two, three], again(run) + 5)
-        run.note(f"a change meanwhile told after {time.monotonic() - began:.1f} s")
-        everywhere(run, shop, [one, two, three], within=run.sdk.quirks.get("redo", 10))
+            watch.until([one, two, three], resubscribe_timeout(run) + 5)
+        run.note(f"concurrent change notified after {time.monotonic() - began:.1f} s")
+        wait_on_all_nodes(run, shop, [one, two, three], within=run.sdk.quirks.get("redo", 10))
         time.sleep(max(0, began + GRACE + 8 - time.monotonic()))
-        everywhere(run, shop, [one, two, three])
+        wait_on_all_nodes(run, shop, [one, two, three])
         for watch in watches:
-            judge(run, watch, witness, [one, two], began, run.sdk.quirks.get("moving", MOVING))
+            judge(run, watch, poller, [one, two], began, run.sdk.quirks.get("moving", MOVING))
         victim.start()
         run.cluster.wait_ready()
-        everywhere(run, shop, [one, two, three])
+        wait_on_all_nodes(run, shop, [one, two, three])
         time.sleep(3)
-        judge(run, watches[0], witness, [one, two], began, run.sdk.quirks.get("moving", MOVING))
+        judge(run, watches[0], poller, [one, two], began, run.sdk.quirks.get("moving", MOVING))
     finally:
-        witness.close()
+        poller.close()
         heal(run)
     registry(run, "fourth", servers=[victim.address]).register(shop, four)
     for watch in watches:
-        watch.until([one, two, three, four], again(run))
+        watch.until([one, two, three, four], resubscribe_timeout(run))
 
 
 def both(run):
     """If a client dies together with its node, its instance is kept for the grace period and then removed."""
     shop, process = service(run), run.another("provider")
-    victim, lost, stays = run.node(2), mortal(run, 1), mortal(run, 2)
+    victim, lost, stays = run.node(2), short_lived_instance(run, 1), short_lived_instance(run, 2)
     registry(run, "provider", servers=[victim.address], process=process).register(shop, lost)
     registry(run, "other", servers=[run.node(0).address]).register(shop, stays)
-    steady(run, shop, [lost, stays])
+    wait_until_stable(run, shop, [lost, stays])
     watch = registry(run, "watcher", servers=[run.node(1).address]).subscribe(shop)
     if "initial" not in run.sdk.quirks:
-        watch.until([lost, stays], run.sdk.told)
+        watch.until([lost, stays], run.sdk.push_timeout)
     # This simulates a power failure of a machine with both: neither notices the end of the other.
     process.freeze()
     began = time.monotonic()
@@ -232,18 +234,18 @@ def both(run):
     try:
         if not run.sdk.http:
             time.sleep(GRACE - 10)
-            everywhere(run, shop, [lost, stays], within=0)
-        everywhere(run, shop, [stays], within=GRACE + 20)
+            wait_on_all_nodes(run, shop, [lost, stays], within=0)
+        wait_on_all_nodes(run, shop, [stays], within=GRACE + 20)
         run.note(f"gone after {time.monotonic() - began:.1f} s")
-        watch.until([stays], run.sdk.told)
+        watch.until([stays], run.sdk.push_timeout)
     finally:
         victim.start()
         run.cluster.wait_ready()
-    everywhere(run, shop, [stays])
+    wait_on_all_nodes(run, shop, [stays])
     time.sleep(3)
-    everywhere(run, shop, [stays])
+    wait_on_all_nodes(run, shop, [stays])
     missing, _ = watch.gaps([stays], began)
-    equal(missing, 0, "seconds for which a subscriber missed the one that lives")
+    equal(missing, 0, "seconds for which a subscriber missed the live instance")
 
 
 def rolling(run):
@@ -253,31 +255,31 @@ def rolling(run):
     providers = [registry(run, f"of-{where(one)}", servers=run.cluster.addresses, process=process) for one in all_]
     for provider, one in zip(providers, all_):
         provider.register(shop, one)
-    steady(run, shop, all_)
+    wait_until_stable(run, shop, all_)
     watchers = [registry(run, f"watcher{number}", servers=run.cluster.addresses) for number in range(2)]
     watches = [watcher.subscribe(shop) for watcher in watchers]
     if "initial" not in run.sdk.quirks:
         for watch in watches:
-            watch.until(all_, run.sdk.told)
-    witness = Witness(run, shop)
+            watch.until(all_, run.sdk.push_timeout)
+    poller = ServicePoller(run, shop)
     try:
         began = time.monotonic()
         for node in run.cluster.nodes:
             equal(node.stop(), 0, f"exit code of node {node.number}")
             node.start()
             run.cluster.wait_ready()
-            everywhere(run, shop, all_, within=run.sdk.quirks.get("redo", 10))
+            wait_on_all_nodes(run, shop, all_, within=run.sdk.quirks.get("redo", 10))
             time.sleep(2)
         time.sleep(5)
         for watch in watches:
-            judge(run, watch, witness, all_, began, run.sdk.quirks.get("moving", MOVING))
+            judge(run, watch, poller, all_, began, run.sdk.quirks.get("moving", MOVING))
     finally:
-        witness.close()
+        poller.close()
         heal(run)
     late = instance(4)
     registry(run, "late").register(shop, late)
     for watch in watches:
-        watch.until([*all_, late], again(run))
+        watch.until([*all_, late], resubscribe_timeout(run))
 
 
 def heal(run):
@@ -289,23 +291,23 @@ def heal(run):
         run.cluster.wait_ready()
 
 
-def judge(run, watch, witness, all_, since, limit):
+def judge(run, watch, poller, all_, since, limit):
     """Checks that no pushed or queried list was empty, and that no instance was missing for longer than `limit`."""
-    told, asked = watch.gaps(all_, since), witness.gaps(all_, since)
-    run.note(f"missing {told[0]:.1f} s told, {asked[0]:.1f} s asked")
+    told, asked = watch.gaps(all_, since), poller.gaps(all_, since)
+    run.note(f"missing {told[0]:.1f} s in pushes, {asked[0]:.1f} s in queries")
     wrong = []
-    for who, (missing, empty) in (("told to a subscriber", told), ("answered to queries", asked)):
+    for who, (missing, empty) in (("pushed to a subscriber", told), ("answered to queries", asked)):
         if empty:
             wrong.append(f"{empty} empty lists {who}")
         if missing > limit * run.patience:
-            wrong.append(f"somebody missing for {missing:.1f} s in lists {who}")
+            wrong.append(f"an instance was missing for {missing:.1f} s in lists {who}")
     if wrong:
-        raise Broken(
-            "; ".join(wrong) + f"; told were {[names(hosts) for at, hosts in watch.lists() if at >= since][-6:]}"
+        raise CheckFailed(
+            "; ".join(wrong) + f"; pushed lists: {[names(hosts) for at, hosts in watch.lists() if at >= since][-6:]}"
         )
 
 
-# Name, function, part of the run that includes the case, required number of nodes (0: any).
+# Name, function, test tier, required number of nodes (0: any).
 CASES = [
     ("gone", gone, "full", 0),
     ("owners", owners, "full", 0),

@@ -8,7 +8,7 @@ from typing import Any
 
 from client import SdkError
 from cluster import Cluster, Node
-from harness import Broken, Run, check
+from harness import CheckFailed, Run, check
 from naming import Registry, Service, instance, registry, service
 
 # Size of one instance of `fill` in a list, and the instances in one batch.
@@ -30,7 +30,7 @@ def fill(run: Run, shop: Service, list_bytes: int) -> list[dict[str, Any]]:
     return all_
 
 
-def is_named(run: Run, shop: Service) -> bool:
+def is_reported_oversized(run: Run, shop: Service) -> bool:
     """Whether the node reports the list as too long."""
     return f'service="{shop.group}@@{shop.name}"' in run.node(0).request("GET", "/actuator/prometheus")[1]
 
@@ -46,14 +46,14 @@ def follows(run: Run, shop: Service, all_: list[dict[str, Any]]) -> None:
 
 
 def wide(run: Run) -> None:
-    """A list of 3.5 MB arrives whole, with gzip or without, and operators are told of its size."""
+    """A 3.5 MB list is delivered in full, with or without gzip, and is reported as oversized."""
     shop = service(run)
     follows(run, shop, fill(run, shop, 3_500_000))
-    check(is_named(run, shop), "the metrics do not name the long list")
+    check(is_reported_oversized(run, shop), "the metrics do not report the oversized list")
 
 
 def too_wide(run: Run) -> None:
-    """Lists of 5 MB and 12 MB arrive whole within the limit of the SDK. Beyond it, other clients are still served."""
+    """Lists of 5 MB and 12 MB are delivered if the SDK's limit allows. Otherwise, other clients are still served."""
     limit_bytes = LIMIT_BYTES.get(run.sdk.name, USUAL_LIMIT_BYTES)
     for list_bytes in (5_000_000, 12_000_000):
         shop, small = service(run), service(run)
@@ -65,17 +65,17 @@ def too_wide(run: Run) -> None:
                 got = registry(run, f"{shop.name}-reader", process=run.another("reader")).instances(shop)
                 check(not got, f"{len(got)} instances of a list of {list_bytes} bytes: the SDK has another limit")
             except SdkError as error:
-                run.said(error)
+                run.record_error(error)
             registry(run, f"{small.name}-first").register(small, instance(1))
             follows(run, small, [instance(1)])
-        check(is_named(run, shop), "the metrics do not name the long list")
+        check(is_reported_oversized(run, shop), "the metrics do not report the oversized list")
 
 
 class Endpoint(http.server.ThreadingHTTPServer):
-    """A load balancer before the nodes. It passes the list of servers on from the newest one."""
+    """A load balancer in front of the nodes. It proxies the server list of the newest node."""
 
     def __init__(self, cluster: Cluster) -> None:
-        super().__init__(("127.0.0.1", 0), PassOn)
+        super().__init__(("127.0.0.1", 0), ProxyHandler)
         self.cluster = cluster
         self.last_list = ""
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -85,18 +85,18 @@ class Endpoint(http.server.ThreadingHTTPServer):
         deadline = time.monotonic() + within
         while self.cluster.nodes[-1].request("GET", "/serverlist")[0] != 200:
             if time.monotonic() > deadline:
-                raise Broken("the cluster serves no list of servers")
+                raise CheckFailed("the cluster serves no list of servers")
             time.sleep(0.1)
 
     def wait_until_fetched(self, node: Node, within: float) -> None:
         deadline = time.monotonic() + within
         while node.address not in self.last_list.split():
             if time.monotonic() > deadline:
-                raise Broken(f"the SDK has not fetched a list with {node.address}, only {self.last_list!r}")
+                raise CheckFailed(f"the SDK has not fetched a list with {node.address}, only {self.last_list!r}")
             time.sleep(0.1)
 
 
-class PassOn(http.server.BaseHTTPRequestHandler):
+class ProxyHandler(http.server.BaseHTTPRequestHandler):
     server: Endpoint
 
     def do_GET(self) -> None:
@@ -136,14 +136,14 @@ def endpoint(run: Run) -> None:
         address = f"127.0.0.1:{balancer.server_port}"
         balancer.wait_until_served(20 * run.patience)
         client = Registry(run, "application", run.another("application"), [], "", endpoint=address)
-        client.returned(lambda: client.register(shop, own))
+        client.retry(lambda: client.register(shop, own))
         watch = client.subscribe(shop)
         watch.until([own])
         since = time.monotonic()
         for weight in (2.0, 3.0, 4.0):
             replace_oldest(run, cluster, balancer)
             changed = instance(1, weight=weight)
-            client.returned(lambda changed=changed: client.register(shop, changed))
+            client.retry(lambda changed=changed: client.register(shop, changed))
             watch.until([changed], 20)
         missing, empty = watch.gaps([own], since)
         check(not empty, f"{empty} empty lists, and the instance was missing for {missing:.1f} s")
@@ -152,7 +152,7 @@ def endpoint(run: Run) -> None:
         cluster.close()
 
 
-# Name, function, part of the run that includes the case, required number of nodes (0: any).
+# Name, function, test tier, required number of nodes (0: any).
 CASES = [
     ("wide", wide, "full", 1),
     ("too-wide", too_wide, "long", 1),

@@ -4,8 +4,8 @@ import os
 import subprocess
 
 
-class Authority:
-    """The folder has `ca.pem`, which clients trust, and a certificate with its key for each name."""
+class CertificateAuthority:
+    """The directory has `ca.pem`, which clients trust, and a certificate with its key for each name."""
 
     def __init__(self, folder):
         self.folder = folder

@@ -13,7 +13,7 @@ class SdkError(Exception):
     """The SDK reported an error, with this text."""
 
 
-class Gone(Exception):
+class ClientUnavailable(Exception):
     """The client program ended, or did not answer within the deadline."""
 
 
@@ -43,7 +43,7 @@ class Client:
         threading.Thread(target=self._read, daemon=True).start()
         ready = self.wait_event(lambda event: event["event"] == "ready", 60)
         if ready is None:
-            raise Gone(f"the client did not start, see {scratch}/client.stderr")
+            raise ClientUnavailable(f"the client did not start, see {scratch}/client.stderr")
         self.sdk = ready["sdk"]
 
     def call(self, op, within=30, **fields):
@@ -59,7 +59,7 @@ class Client:
                 self.process.stdin.write(line)
                 self.process.stdin.flush()
             except (BrokenPipeError, ValueError) as error:
-                raise Gone(f"{op}: the client program has ended") from error
+                raise ClientUnavailable(f"{op}: the client program has ended") from error
         return number
 
     def answered(self, number):
@@ -76,7 +76,7 @@ class Client:
                     if number in self._answers:
                         break
                     what = "the client program ended" if self._ended else f"no answer within {within} s"
-                    raise Gone(what)
+                    raise ClientUnavailable(what)
             answer = self._answers.pop(number)
         if "error" in answer:
             raise SdkError(answer["error"])
@@ -88,7 +88,7 @@ class Client:
             return [event for event in self._events if listener is None or event.get("listener") == listener]
 
     def wait_event(self, wanted, within):
-        """The first event that `wanted` accepts, including past ones; None after the time limit."""
+        """The first event that `wanted` accepts, including past ones; None after the timeout."""
         deadline = time.monotonic() + within
         looked_at = 0
         with self._changed:
@@ -103,7 +103,7 @@ class Client:
                 self._changed.wait(left)
 
     def wait_for(self, holds, within):
-        """Waits until `holds` returns true, and checks it again at each event. Returns False after the time limit."""
+        """Waits until `holds` returns true, and checks it again at each event. Returns False after the timeout."""
         deadline = time.monotonic() + within
         with self._changed:
             while not holds():
@@ -127,7 +127,7 @@ class Client:
         self._signal(signal.SIGCONT)
 
     def _signal(self, which):
-        for pid in family(self.process.pid):
+        for pid in process_tree(self.process.pid):
             try:
                 os.kill(pid, which)
             except ProcessLookupError:
@@ -139,7 +139,7 @@ class Client:
                 self.begin("quit")
                 self.process.stdin.close()
                 self.process.wait(10)
-            except (Gone, OSError, subprocess.TimeoutExpired):
+            except (ClientUnavailable, OSError, subprocess.TimeoutExpired):
                 self.process.kill()
         self.process.wait()
         self._stderr.close()
@@ -147,7 +147,7 @@ class Client:
     def ports(self, local=False):
         """Remote or local ports of the established connections of this process and its children."""
         inodes = set()
-        for pid in family(self.process.pid):
+        for pid in process_tree(self.process.pid):
             try:
                 for descriptor in os.listdir(f"/proc/{pid}/fd"):
                     target = os.readlink(f"/proc/{pid}/fd/{descriptor}")
@@ -184,7 +184,7 @@ class Client:
             self._changed.notify_all()
 
 
-def family(pid):
+def process_tree(pid):
     """The process and all its descendants."""
     children = {}
     for name in os.listdir("/proc"):

@@ -1,4 +1,4 @@
-"""Server processes under test: one node or three, on loopback, with data in a scratch folder."""
+"""Server processes under test: one node or three, on loopback, with data in a scratch directory."""
 
 import json
 import os
@@ -15,7 +15,7 @@ import urllib.request
 _taken: set[int] = set()
 _taking = threading.Lock()
 
-# These ports lie below the kernel's range for outgoing connections.
+# These ports are below the kernel's range for outgoing connections.
 PORTS = range(12000, 31000)
 # SDKs compute the gRPC port from the HTTP port. The console port of r-nacos is chosen so that it does not collide.
 GRPC_OFFSET = 1000
@@ -44,7 +44,7 @@ def is_free(port):
 
 
 class Node:
-    """One server process and its folder; the folder survives restarts."""
+    """One server process and its directory; the directory survives restarts."""
 
     def __init__(self, cluster, number):
         self.cluster = cluster
@@ -141,7 +141,7 @@ class Cluster:
         self.environment = dict(environment or {})
         # Login of the administrator, with which clients connect unless a case gives them another; empty if none.
         self.login = {"username": "nacos", "password": "correct horse"} if login else {}
-        # Token of the administrator and its end by node, since nodes may sign with different secrets.
+        # Token of the administrator and its expiry by node, since nodes may sign with different secrets.
         self._tokens = {}
         if login:
             self.environment.update(
@@ -177,7 +177,7 @@ class Cluster:
         if time.monotonic() > ends:
             token = None
             said = node.request("POST", "/v1/auth/login", accessToken=None, **self.login)
-            # Without an administrator, a server that requires no login answers with this token, which opens nothing.
+            # Without an administrator, a server that requires no login answers with this token, which grants nothing.
             if said[0] == 200 and "AUTH_DISABLED" not in said[1]:
                 token = json.loads(said[1])["accessToken"]
                 self._tokens[node.number] = token, time.monotonic() + TOKEN_SECONDS / 2
@@ -234,7 +234,7 @@ class Cluster:
                     if said[:2] == (200, "true"):
                         return
             time.sleep(0.05)
-        raise RuntimeError(f"no node takes a write: {said}")
+        raise RuntimeError(f"no node accepts a write: {said}")
 
     def close(self):
         for node in self.nodes:

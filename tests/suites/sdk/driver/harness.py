@@ -1,4 +1,4 @@
-"""Tools for the cases: clients of an SDK on a cluster, listeners with time limits, and checks with explanations."""
+"""Tools for the cases: clients of an SDK on a cluster, listeners with timeouts, and checks with explanations."""
 
 import collections
 import itertools
@@ -8,23 +8,23 @@ import socket
 import subprocess
 import time
 
-from client import Client, Gone, SdkError
+from client import Client, ClientUnavailable, SdkError
 
 Key = collections.namedtuple("Key", "data_id group")
 
 
-class Broken(Exception):
+class CheckFailed(Exception):
     """The server did something wrong; the text describes it."""
 
 
 def check(held, message):
     if not held:
-        raise Broken(message)
+        raise CheckFailed(message)
 
 
 def equal(found, wanted, what):
     if found != wanted:
-        raise Broken(f"{what}: {short(found)}, wanted {short(wanted)}")
+        raise CheckFailed(f"{what}: {short(found)}, wanted {short(wanted)}")
 
 
 def short(value):
@@ -44,7 +44,7 @@ class Run:
         self.process = process
         # Login of the clients, and the certificate authority if they use TLS: fields of `connect`.
         self.login = cluster.login
-        # Factor for all time limits, for slow or busy machines.
+        # Factor for all timeouts, for slow or busy machines.
         self.patience = patience
         self.random = random.Random(f"{seed} {sdk.name} {name}")
         self.notes = []
@@ -59,13 +59,13 @@ class Run:
         return Key(f"{prefix}{self.name}-{next(self._numbers)}", f"G_{self.sdk.name}")
 
     def client(self, name, node=0, namespace="", servers=None, login=None):
-        client = Seat(self, f"{self.name}-{name}")
+        client = ConfigClient(self, f"{self.name}-{name}")
         client.connect(servers or [self.node(node).address], namespace, login or self.login)
         self.clients.append(client)
         return client
 
     def folder(self, name):
-        """Folder for an additional process of this case."""
+        """Directory for an additional process of this case."""
         return os.path.join(self.cluster.scratch, "..", f"{self.name}-{name}-{next(self._numbers)}")
 
     def another(self, name):
@@ -89,7 +89,7 @@ class Run:
         for key in keys:
             self.cluster.publish(key.data_id, key.group, content)
 
-    def seat(self, client, process=None):
+    def connected_node(self, client, process=None):
         """The node to which the client is connected. If there are several, the one with the most connections."""
         found = collections.Counter()
         ports = {}
@@ -120,7 +120,7 @@ class Run:
     def note(self, text):
         self.notes.append(text)
 
-    def said(self, error):
+    def record_error(self, error):
         """Keeps the text of an expected error. It is shown if the case fails later."""
         self.heard.append(str(error)[:200])
 
@@ -133,16 +133,16 @@ class Run:
             return
         try:
             calls = [self.process.begin("close", client=client.name) for client in self.clients]
-        except Gone:
+        except ClientUnavailable:
             return
         for call in calls:
             try:
                 self.process.finish(call)
-            except (SdkError, Gone):
+            except (SdkError, ClientUnavailable):
                 pass
 
 
-class Seat:
+class ConfigClient:
     """A client object within the SDK's process, with the calls of the line protocol as methods."""
 
     def __init__(self, run, name):
@@ -202,26 +202,28 @@ class Seat:
 
 
 class Listener:
-    def __init__(self, seat, name):
-        self.seat = seat
+    def __init__(self, client, name):
+        self.client = client
         self.name = name
 
-    def told(self, content, within=10):
-        """Waits for a change to this content (None: a removal), and returns the time in seconds. May raise Broken."""
+    def wait_notified(self, content, within=10):
+        """Waits for a change to this content (None: a removal). Returns the seconds waited, or raises CheckFailed."""
         began = time.monotonic()
         if self.wait(lambda event: (event["content"] or None) == content, within) is None:
-            raise Broken(
-                f"listener {self.name} was not told {short(content)} within {within * self.seat.run.patience:.0f} s, "
+            raise CheckFailed(
+                f"listener {self.name} did not get {short(content)} within {within * self.client.run.patience:.0f} s, "
                 f"only {', '.join(map(short, self.contents()[-5:])) or 'nothing'}"
             )
         return time.monotonic() - began
 
     def wait(self, wanted, within=10):
-        within *= self.seat.run.patience
-        return self.seat.process.wait_event(lambda event: event.get("listener") == self.name and wanted(event), within)
+        within *= self.client.run.patience
+        return self.client.process.wait_event(
+            lambda event: event.get("listener") == self.name and wanted(event), within
+        )
 
     def events(self):
-        return self.seat.process.events(self.name)
+        return self.client.process.events(self.name)
 
     def contents(self):
         return [event["content"] for event in self.events()]

@@ -8,27 +8,27 @@ import shutil
 import threading
 import time
 
-from cases_naming_faults import again
-from certificates import Authority
-from client import Client, Gone, SdkError
+from cases_naming_faults import resubscribe_timeout
+from certificates import CertificateAuthority
+from client import Client, ClientUnavailable, SdkError
 from cluster import Cluster
-from harness import Broken, Key, Run, check, equal
-from idle_report import news, report, title
+from harness import CheckFailed, Key, Run, check, equal
+from idle_report import new_log_lines, report, title
 from idle_steps import SOMEBODY, STEPS, require_logins
-from naming import Service, colleague, everywhere, instance, names, registry, where
+from naming import Service, instance, instance_request, names, registry, wait_on_all_nodes, where
 
-# The SDKs of a run that names none.
+# The default SDKs.
 USUAL = ("java3", "go", "python3", "node", "rust")
 # Time in seconds after which every node must have applied a change of users or permissions.
 APPLIED = 2
-# Time in seconds after which instances are listed again if all nodes were away. For 15 s of it, a node that has lost
+# Time in seconds after which instances are listed again if all nodes were down. For 15 s of it, a node that has lost
 # its records gives no lists, so that clients can register again.
 RETURNED = 20
 # This config and this service change after each step.
 CONFIG = Key("idle.yaml", "IDLE")
 SERVICE = Service("idle", "IDLE")
-# What a server or an SDK can do wrong.
-TROUBLE = (Broken, SdkError, Gone, RuntimeError, OSError)
+# Exceptions that indicate a failure of the server or an SDK.
+TROUBLE = (CheckFailed, SdkError, ClientUnavailable, RuntimeError, OSError)
 
 # `sdk` is None if the step itself failed. `wrong` has a line for each thing that does not work, `logs` the latest lines
 # of each log.
@@ -58,7 +58,7 @@ class Application:
         self.configs = self.run.client("configs", servers=servers)
         self.services = registry(self.run, "services", servers=servers)
         # On a busy machine SDKs return before they are connected.
-        self.services.returned(lambda: self.services.register(self.shop, self.instance))
+        self.services.retry(lambda: self.services.register(self.shop, self.instance))
         self.watch = self.services.subscribe(SERVICE)
         self.providers = self.services.subscribe(self.shop)
         self.listener = self.configs.listen(CONFIG)
@@ -80,10 +80,10 @@ class Application:
         wrong = []
         for otherwise, part in (
             ("its instance is not listed", self.is_listed),
-            ("it did not hear the change of the config", self.hears),
-            ("it did not hear the change of the service", self.is_told),
-            ("it cannot read and publish configs", self.reads_and_writes),
-            ("it cannot register its instance", self.registers),
+            ("no notification for the changed config", self.hears),
+            ("no notification for the changed service", self.is_told),
+            ("the application cannot read and publish configs", self.reads_and_writes),
+            ("the application cannot register its instance", self.registers),
         ):
             try:
                 part(change, outage)
@@ -94,30 +94,30 @@ class Application:
 
     def is_listed(self, _change, outage):
         within = outage + max(RETURNED, self.sdk.quirks.get("redo", 0)) if outage else 1
-        everywhere(self.run, self.shop, lambda hosts: names(hosts) == [where(self.instance)], within)
+        wait_on_all_nodes(self.run, self.shop, lambda hosts: names(hosts) == [where(self.instance)], within)
         _, empty = self.providers.gaps([self.instance], self.checked)
         may_be_empty = outage and "redo" in self.sdk.quirks
-        check(not empty or may_be_empty, f"subscribers were told {empty} empty lists")
+        check(not empty or may_be_empty, f"subscribers received {empty} empty lists")
 
     def hears(self, change, outage):
-        self.listener.told(change, outage + self.sdk.back(10))
+        self.listener.wait_notified(change, outage + self.sdk.reconnect_timeout(10))
 
     def is_told(self, change, outage):
         def carries(hosts):
             return [host["metadata"] for host in hosts] == [{"change": change}]
 
         carries.__doc__ = f"the change {change!r}"
-        self.watch.until(carries, outage + again(self.run) if outage else self.sdk.told)
+        self.watch.until(carries, outage + resubscribe_timeout(self.run) if outage else self.sdk.push_timeout)
 
     def reads_and_writes(self, change, _outage):
         equal(self.configs.eventually(CONFIG, change), change, "it reads")
-        check(self.configs.publish(self.own, change), "its publish said no")
-        equal(self.configs.eventually(self.own, change), change, "it reads of its own config")
+        check(self.configs.publish(self.own, change), "publish failed")
+        equal(self.configs.eventually(self.own, change), change, "content of the application's config")
 
     def registers(self, change, _outage):
         self.instance = {**self.instance, "metadata": {"change": change}}
-        self.services.returned(lambda: self.services.register(self.shop, self.instance))
-        everywhere(self.run, self.shop, [self.instance])
+        self.services.retry(lambda: self.services.register(self.shop, self.instance))
+        wait_on_all_nodes(self.run, self.shop, [self.instance])
 
 
 class Site:
@@ -161,12 +161,12 @@ class Site:
         settings, self.tls, self.environment = {}, {}, {}
         os.makedirs(self.scratch)
         if any(name == "certificate" for name, *_ in self.steps):
-            self.authority = Authority(os.path.join(self.scratch, "certificates"))
+            self.authority = CertificateAuthority(os.path.join(self.scratch, "certificates"))
             settings["RNACOS_GRPC_TLS_CERT_FILE"], settings["RNACOS_GRPC_TLS_KEY_FILE"] = self.authority.issue("server")
             certificate, key = self.authority.issue("client")
             self.tls = {"ca": self.authority.ca, "certificate": certificate, "key": key}
             self.environment = trust(self.authority.ca)
-            # Clients that would fall back to clear text are refused.
+            # Clients that would fall back to clear text are rejected.
             settings["RNACOS_GRPC_TLS_REQUIRED"] = str(all(one.sdk.tls for one in self.applications)).lower()
         self.cluster = Cluster(
             self.options.server,
@@ -184,7 +184,7 @@ class Site:
         self.each(self.replace)
 
     def take(self, name, act, reconnects):
-        """Takes a step and judges it. Returns whether the next one can follow."""
+        """Runs a step and checks the result. Returns whether the next step can run."""
         self.step = name
         self.logs = {path: os.path.getsize(path) for path in self.log_files()}
         began = time.monotonic()
@@ -217,11 +217,11 @@ class Site:
             self.replace(application)
 
     def replace(self, application):
-        """Starts an application, or a new one in its place, so that the next step is judged by itself."""
+        """Starts or replaces an application, so that earlier failures do not affect the next step."""
         try:
             application.start()
         except TROUBLE as error:
-            self.failed(application.sdk, [f"it does not start: {error}"])
+            self.failed(application.sdk, [f"the application did not start: {error}"])
 
     def each(self, act):
         """Calls `act` for all applications at the same time."""
@@ -232,13 +232,13 @@ class Site:
         """Changes the config and the service that all applications watch."""
         self.cluster.publish(*CONFIG, text)
         one = instance(99, ephemeral=False, metadata={"change": text})
-        colleague(self.cluster.nodes[-1], "POST", SERVICE, one)
+        instance_request(self.cluster.nodes[-1], "POST", SERVICE, one)
 
     def failed(self, sdk, wrong):
         if self.ended.is_set():
             return
         self.say(f"{sdk.name if sdk else 'the step':8} FAILED {'; '.join(wrong)}")
-        logs = {path: news(path, self.logs.get(path, 0)) for path in self.log_files(sdk.name if sdk else "")}
+        logs = {path: new_log_lines(path, self.logs.get(path, 0)) for path in self.log_files(sdk.name if sdk else "")}
         self.failures.append(Failure(self.count, sdk, self.step, wrong, logs))
 
     def log_files(self, application="*"):
@@ -248,7 +248,7 @@ class Site:
             + glob.glob(os.path.join(self.scratch, "servers", "*", "server.log"))
         )
 
-    def ask(self, method, path, **parameters):
+    def request(self, method, path, **parameters):
         """A request of the administrator."""
         status, body, _ = self.cluster.nodes[0].request(method, path, **parameters)
         check(status == 200, f"{method} {path}: {status} {body}")
@@ -268,7 +268,7 @@ class Site:
 
 
 def trust(ca):
-    """Environment in which the SDKs accept the certificates of this authority."""
+    """Environment in which the SDKs accept the certificates of this CA."""
     java = {
         "tls.enable": "true",
         "tls.client.authServer": "true",

@@ -24,7 +24,7 @@ def report(sites, steps, idle):
 
 
 def explain(one, what, idle):
-    """What does not work, after what, how to repeat it, and where to look."""
+    """Describes a failure: its symptoms, the preceding step, how to reproduce it, and the logs."""
     who = one.sdk.name if one.sdk else "the step itself"
     after = f" ({' '.join(what.split('.')[0].split())})" if what else ""
     print(f"\nFAILED: {who} on {title(one.nodes)}, step {one.step}{after}")
@@ -39,7 +39,7 @@ def explain(one, what, idle):
             print(f"    {line}")
 
 
-def news(path, begin):
+def new_log_lines(path, begin):
     """The last lines of a log that were written after its first `begin` bytes."""
     with open(path, encoding="utf-8", errors="replace") as file:
         file.seek(begin)

@@ -1,4 +1,4 @@
-"""What an operator does while applications idle. Each step gets a `Site`, and must not disturb its applications."""
+"""Operator actions while applications are idle. Each step gets a `Site`, and must not disturb its applications."""
 
 import base64
 import os
@@ -13,37 +13,37 @@ from harness import check, equal
 
 # The setting that the last steps change.
 TOKEN_SECRET = "RNACOS_TOKEN_SECRET_KEY"
-# A user beside that of the applications, with a role of the same name.
+# A second user, not used by the applications, with a role of the same name.
 SOMEBODY = "somebody"
 
 
 def require_logins(site):
-    """Logins are required from applications."""
-    site.ask("PUT", "/v3/console/rnacos/access/required", required="true")
+    """Client authentication is enabled."""
+    site.request("PUT", "/v3/console/rnacos/access/required", required="true")
 
 
 def add_user(site):
-    """A user is made."""
-    site.ask("POST", "/v1/auth/users", username="newcomer", password="the newcomer's first")
+    """A user is created."""
+    site.request("POST", "/v1/auth/users", username="newcomer", password="the newcomer's first")
 
 
 def change_roles(site):
     """The roles of the applications and of another user get one more permission, and that user gets another role."""
     for role in (site.login["username"], SOMEBODY):
-        site.ask("POST", "/v1/auth/permissions", role=role, resource="archive:*:*", action="r")
-    site.ask("POST", "/v1/auth/roles", username=SOMEBODY, role="guests")
+        site.request("POST", "/v1/auth/permissions", role=role, resource="archive:*:*", action="r")
+    site.request("POST", "/v1/auth/roles", username=SOMEBODY, role="guests")
 
 
 def change_other_password(site):
     """Another user gets a new password."""
-    site.ask("PUT", "/v1/auth/users", username=SOMEBODY, newPassword="a better horse")
+    site.request("PUT", "/v1/auth/users", username=SOMEBODY, newPassword="a better horse")
 
 
 def change_own_password(site):
     """The applications' user gets a new password. Their tokens stay valid, so only SDKs that send their password with
     each request are restarted. Until then they send the old one, which must not end the logins of others."""
     password = "a better one than before"
-    site.ask("PUT", "/v1/auth/users", username=site.login["username"], newPassword=password, keepTokens="true")
+    site.request("PUT", "/v1/auth/users", username=site.login["username"], newPassword=password, keepTokens="true")
     site.login["password"] = password
     time.sleep(site.options.idle / 4)
     for application in site.applications:
@@ -52,16 +52,18 @@ def change_own_password(site):
 
 
 def renew_certificate(site):
-    """The nodes get a new certificate of the same authority, and use it without a restart."""
+    """The nodes get a new certificate from the same CA, and use it without a restart."""
     site.authority.issue("server")
     with open(site.authority.path("server.pem"), encoding="ascii") as file:
         wanted = ssl.PEM_cert_to_DER_cert(file.read())
     for node in site.cluster.nodes:
         for port in (node.http, node.grpc):
-            site.until(lambda port=port: presented(port) == wanted, f"port {port} does not use the new certificate")
+            site.until(
+                lambda port=port: served_certificate(port) == wanted, f"port {port} does not use the new certificate"
+            )
 
 
-def presented(port):
+def served_certificate(port):
     """The certificate that a server shows on this port."""
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

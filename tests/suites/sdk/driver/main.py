@@ -1,4 +1,4 @@
-"""Runs real SDKs against the server; README.md tells how."""
+"""Runs real SDKs against the server; see README.md."""
 
 import argparse
 import concurrent.futures
@@ -24,9 +24,9 @@ import cases_naming_growth
 import idle
 import refusals
 import sdks
-from client import Client, Gone, SdkError
+from client import Client, ClientUnavailable, SdkError
 from cluster import Cluster
-from harness import Broken, Run
+from harness import CheckFailed, Run
 
 ROOT = os.path.normpath(os.path.join(sdks.HERE, "../../.."))
 PARTS = ("fast", "full", "long")
@@ -64,8 +64,8 @@ def arguments():
         "--jobs", type=int, default=2, help="SDKs that run at the same time, each with servers of its own"
     )
     parser.add_argument("--patience", type=float, default=1.0, help="factor for deadlines on a slow machine")
-    parser.add_argument("--seed", type=int, default=1, help="which keys and contents are chosen")
-    parser.add_argument("--keep", help="folder for logs and data of servers and clients; kept when a case fails")
+    parser.add_argument("--seed", type=int, default=1, help="random seed for keys and contents")
+    parser.add_argument("--keep", help="directory for logs and data of servers and clients; kept when a case fails")
     parser.add_argument(
         "--build", default=os.path.join(ROOT, "target", "sdk"), help="where SDKs are downloaded and built to"
     )
@@ -97,7 +97,7 @@ def arguments():
         type=float,
         const=60,
         metavar="SECONDS",
-        help="instead of cases: applications idle so long before each step of an operator (60)",
+        help="instead of cases: applications idle for this many seconds before each operator action (60)",
     )
     parser.add_argument(
         "--refusals",
@@ -143,7 +143,7 @@ def main():
     counts = [options.nodes] if options.nodes else [1, 3]
     work = [(sdk, count) for count in counts for sdk in ready]
     if options.broken:
-        return prove(ready, cases, scratch, options)
+        return run_seeded_bugs(ready, cases, scratch, options)
     results = {}
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         for (sdk, count), cells in zip(work, pool.map(lambda one: run_sdk(*one, cases, scratch, options), work)):
@@ -154,7 +154,7 @@ def main():
     return failed or bool(unbuilt or skipped)
 
 
-def prove(ready, cases, scratch, options):
+def run_seeded_bugs(ready, cases, scratch, options):
     """Runs the cases for each seeded bug. Here a case fails if it passes, since it has not found the bug."""
     bugs = choose(options.broken if options.broken != "all" else None, {bug: bug for bug in broken.BROKEN})
     counts = [options.nodes] if options.nodes else [1, 3]
@@ -163,10 +163,10 @@ def prove(ready, cases, scratch, options):
         for sdk, count in itertools.product(ready, counts):
             chosen = [
                 case
-                for case in meant(sdk, cases)
+                for case in applicable_cases(sdk, cases)
                 if case[0] in broken.BROKEN[bug]
                 and (case[3] or 1) == count
-                and not broken.gets_through(bug, case[0], sdk)
+                and not broken.is_unaffected(bug, case[0], sdk)
             ]
             if chosen:
                 work.append((sdk, count, chosen, os.path.join(scratch, bug), options, bug))
@@ -206,7 +206,7 @@ def prepare(chosen, options):
         except sdks.Skipped as reason:
             skipped.append(sdk)
             say(f"{sdk.name:8} FAILED could not run: {reason}")
-        except sdks.Unbuildable as reason:
+        except sdks.BuildError as reason:
             unbuilt.append(sdk)
             say(f"{sdk.name:8} FAILED {reason}")
     return ready, skipped, unbuilt
@@ -220,7 +220,7 @@ def run_sdk(sdk, count, cases, scratch, options, bug=None):
         cluster = Cluster(
             options.server, os.path.join(scratch, "servers"), count, {"SEEDED_BUG": bug} if bug else None, options.login
         )
-        for name, case, _, nodes in meant(sdk, cases):
+        for name, case, _, nodes in applicable_cases(sdk, cases):
             if nodes not in (0, count):
                 cells[name] = (" ", 0, "")
                 continue
@@ -241,7 +241,7 @@ def run_sdk(sdk, count, cases, scratch, options, bug=None):
                 # After a failure, or a case that stops nodes, the next case gets a new client process.
                 process.close()
                 process = None
-    except Exception as error:  # the table must come out, whatever broke
+    except Exception as error:  # the report must be printed after any error
         say(f"{sdk.name:8} {count} {'(setup)':10} FAILED          {error}")
         cells["(setup)"] = ("FAILED", 0, str(error))
         traceback.print_exc()
@@ -253,7 +253,7 @@ def run_sdk(sdk, count, cases, scratch, options, bug=None):
     return cells
 
 
-def meant(sdk, cases):
+def applicable_cases(sdk, cases):
     """The cases that apply to this SDK or application."""
     return [case for case in cases if any(case in DOMAINS[domain] for domain in sdk.domains)]
 
@@ -264,9 +264,9 @@ def run_case(name, case, sdk, cluster, process, options):
     try:
         case(run)
         mark, text = "ok", "; ".join(run.notes)
-    except Broken as error:
+    except CheckFailed as error:
         mark, text = "FAILED", str(error)
-    except (SdkError, Gone, RuntimeError) as error:
+    except (SdkError, ClientUnavailable, RuntimeError) as error:
         mark, text = "ERROR", f"{type(error).__name__}: {error}"
     seconds = time.monotonic() - began
     run.close()
@@ -280,7 +280,7 @@ def report(ready, skipped, counts, cases, results, scratch):
         rows = [sdk for sdk in ready if domain in sdk.domains]
         if not shown or not rows:
             continue
-        print(f"\n{domain}, {count} node{'s' if count > 1 else ''}, seconds per case (- : there is no such thing)")
+        print(f"\n{domain}, {count} node{'s' if count > 1 else ''}, seconds per case (- : not supported)")
         print("                 " + " ".join(f"{name:>10}" for name in shown))
         for sdk in rows:
             cells = results[sdk.name, count]

@@ -6,7 +6,7 @@ import threading
 import time
 
 from client import SdkError
-from harness import Broken, Listener, check, short
+from harness import CheckFailed, Listener, check, short
 
 Service = collections.namedtuple("Service", "name group")
 
@@ -79,13 +79,13 @@ class Registry:
         )
 
     def register(self, service, one):
-        check(self.call("register", service, instance=one), "register said no")
+        check(self.call("register", service, instance=one), "register failed")
 
     def deregister(self, service, one):
-        check(self.call("deregister", service, instance=one), "deregister said no")
+        check(self.call("deregister", service, instance=one), "deregister failed")
 
     def batch(self, service, all_):
-        check(self.call("batch", service, instances=all_), "batch register said no")
+        check(self.call("batch", service, instances=all_), "batch register failed")
 
     def instances(self, service, *clusters):
         return self.call("instances", service, clusters=list(clusters))
@@ -102,10 +102,10 @@ class Registry:
             if same(found, wanted):
                 return
             if time.monotonic() > deadline:
-                raise Broken(f"{self.name} reads {tell(found, wanted)}")
+                raise CheckFailed(f"{self.name} reads {describe_diff(found, wanted)}")
             time.sleep(0.05)
 
-    def returned(self, act, within=20):
+    def retry(self, act, within=20):
         """Repeats `act` until it succeeds. After a restart of a node the SDK needs some time to connect again.
         Until then some SDKs answer queries from memory."""
         deadline = time.monotonic() + within * self.run.patience
@@ -114,7 +114,7 @@ class Registry:
                 return act()
             except SdkError as error:
                 if time.monotonic() > deadline:
-                    raise Broken(f"{self.name} is not answered: {error}") from error
+                    raise CheckFailed(f"{self.name} is not answered: {error}") from error
                 time.sleep(0.2)
 
     def subscribe(self, service, *clusters):
@@ -124,7 +124,7 @@ class Registry:
         return watch
 
 
-def tell(found, wanted):
+def describe_diff(found, wanted):
     """Describes the difference of two lists: the addresses, or the other properties if the addresses agree."""
     if names(found) != names(wanted):
         return f"{short(names(found))}, wanted {short(names(wanted))}"
@@ -154,12 +154,16 @@ class Watch(Listener):
         """
         accepts = wanted if callable(wanted) else lambda hosts: same(hosts, wanted)
         began = time.monotonic()
-        within *= self.seat.run.patience
-        if not self.seat.process.wait_for(lambda: self.latest() is not None and accepts(self.latest()), within):
+        within *= self.client.run.patience
+        if not self.client.process.wait_for(lambda: self.latest() is not None and accepts(self.latest()), within):
             goal = wanted.__doc__ if callable(wanted) else None
-            said = short(names(self.latest())) + f", wanted {goal}" if callable(wanted) else tell(self.latest(), wanted)
-            raise Broken(
-                f"subscriber {self.name} within {within:.0f} s was told {said}; "
+            said = (
+                short(names(self.latest())) + f", wanted {goal}"
+                if callable(wanted)
+                else describe_diff(self.latest(), wanted)
+            )
+            raise CheckFailed(
+                f"subscriber {self.name} within {within:.0f} s received {said}; "
                 f"{len(self.lists())} lists: {[names(hosts) for _, hosts in self.lists()[-4:]]}"
             )
         return time.monotonic() - began
@@ -224,7 +228,7 @@ def listed(node, service, namespace=None, clusters=None):
     ]
 
 
-def everywhere(run, service, wanted, within=10, **more):
+def wait_on_all_nodes(run, service, wanted, within=10, **more):
     """Waits until the list of every running node is as expected. `wanted`: instances, or a function of a list."""
     accepts = wanted if callable(wanted) else lambda hosts: same(hosts, wanted)
     deadline = time.monotonic() + within * run.patience
@@ -236,16 +240,22 @@ def everywhere(run, service, wanted, within=10, **more):
             return time.monotonic() - began
         if time.monotonic() > deadline:
             node, hosts = next(iter(wrong.items()))
-            said = "nothing" if hosts is None else short(names(hosts)) if callable(wanted) else tell(hosts, wanted)
-            raise Broken(
+            said = (
+                "nothing"
+                if hosts is None
+                else short(names(hosts))
+                if callable(wanted)
+                else describe_diff(hosts, wanted)
+            )
+            raise CheckFailed(
                 f"{len(wrong)} of {len(found)} nodes wrong after {within * run.patience:.0f} s: "
                 f"node {node.number} lists {said}"
             )
         time.sleep(0.1)
 
 
-def colleague(node, method, service, one, **more):
-    """Registers, changes or removes an instance over HTTP, independently of the tested client. Sends no beats."""
+def instance_request(node, method, service, one, **more):
+    """Registers, changes or removes an instance over HTTP, independently of the tested client. Sends no heartbeats."""
     status, body, _ = node.request(
         method,
         "/v1/ns/instance",
@@ -263,7 +273,7 @@ def colleague(node, method, service, one, **more):
     check((status, body) == (200, "ok"), f"{method} over HTTP said {status} {short(body)}")
 
 
-class Witness:
+class ServicePoller:
     """Continuously queries a service from every node that answers, like clients without a subscription."""
 
     def __init__(self, run, service):

@@ -1,4 +1,4 @@
-"""Applications meet a temporary refusal, and must recover without another call (`--refusals`).
+"""Applications get temporary rejections, and must recover without another call (`--refusals`).
 
 Each refusal has its own cluster, with one application for each SDK. An application registers an instance, subscribes to
 a service and listens to a config. It ignores errors, and never repeats a call.
@@ -18,11 +18,11 @@ from typing import Any
 
 from client import Client, SdkError
 from cluster import Cluster, Node
-from harness import Broken, check
+from harness import CheckFailed, check
 from naming import Service, instance, listed, names, where
 
 USUAL = ("java2", "go", "python3", "node")
-# Seconds for which a refusal lasts, after which all must be back, and after which all is checked again.
+# In seconds: the duration of the rejections, the recovery timeout, and the delay before the second check.
 LASTS, BACK_WITHIN, OBSERVED = 25, 60, 90
 GROUP = "REFUSALS"
 OWN, UPSTREAM = Service("own", GROUP), Service("upstream", GROUP)
@@ -55,7 +55,7 @@ class Application:
         return failed
 
     def missing(self, node: Node, number: int) -> list[str]:
-        """What does not work after the change with this number."""
+        """Lists the checks that fail after change `number`."""
         lists = [event["hosts"] for event in self.process.events("subscriber")]
         contents = [event["content"] for event in self.process.events("listener")]
         works = {
@@ -235,15 +235,15 @@ def observe(name: str, refusal: Refusal, sdks: list[Any], scratch: str, server: 
             time.sleep(ended + OBSERVED - time.monotonic())
             site.change(2)
             site.await_all(2, time.monotonic() + 15)
-    except (Broken, SdkError, RuntimeError) as error:
+    except (CheckFailed, SdkError, RuntimeError) as error:
         print(f"{name:14} FAILED {error}; logs: {scratch}", flush=True)
         return True
-    print(f"{name:14} ok     {site.failed_calls} calls failed, all back after {back:.0f} s", flush=True)
+    print(f"{name:14} ok     {site.failed_calls} calls failed, recovered after {back:.0f} s", flush=True)
     return False
 
 
 def run(sdks: list[Any], refusals: list[tuple[str, Refusal]], scratch: str, options: Any) -> bool:
-    """Returns whether a refusal failed."""
+    """Returns whether any scenario failed."""
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = [pool.submit(observe, *refusal, sdks, scratch, options.server) for refusal in refusals]
     return any(result.result() for result in results)

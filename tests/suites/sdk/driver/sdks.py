@@ -17,7 +17,7 @@ class Skipped(Exception):
     """The language is not installed, or a registry did not deliver the packages in time; the text says which."""
 
 
-class Unbuildable(Exception):
+class BuildError(Exception):
     """The client does not build although all packages exist, so there is an error in the client."""
 
 
@@ -33,7 +33,7 @@ class Sdk:
     domains: tuple[str, ...] = ("config", "naming")
     stands = True
     # Maximum time in seconds until a subscriber learns of a change of a service, by a push or the next poll.
-    told = 5
+    push_timeout = 5
 
     # Whether `clients/` can connect it with TLS.
     tls = False
@@ -46,12 +46,12 @@ class Sdk:
         self.quirks = quirks or {}
         self.tls = self.tls and "clear" not in self.quirks
 
-    def back(self, seconds):
-        """Time limit for the first change after a broken connection: that of the case, or a longer one of the SDK."""
+    def reconnect_timeout(self, seconds):
+        """Timeout for the first change after a broken connection: that of the case, or a longer one of the SDK."""
         return max(seconds, self.quirks.get("relisten", 0))
 
     def prepare(self, build, within=None):
-        """Builds into the folder `build` within so many seconds, or raises Skipped or Unbuildable. Costs little when
+        """Builds into the directory `build` within the timeout, or raises Skipped or BuildError. Costs little when
         nothing has changed."""
         missing = [tool for tool in self.tools if shutil.which(tool) is None]
         if missing:
@@ -70,10 +70,10 @@ class Sdk:
     def run(self, *command, **more):
         """Runs a step that needs no network."""
         if self.step(*command, **more) != 0:
-            raise Unbuildable(f"cannot be built: {' '.join(command[:3])} failed, see {self.log}")
+            raise BuildError(f"cannot be built: {' '.join(command[:3])} failed, see {self.log}")
 
     def step(self, *command, cwd=None, environment=None):
-        """Runs a command and returns its exit code. After the time limit it is killed with all its child processes."""
+        """Runs a command and returns its exit code. After the timeout it is killed with all its child processes."""
         with open(self.log, "ab") as log:
             process = subprocess.Popen(
                 command,
@@ -94,7 +94,7 @@ class Sdk:
                     process.wait()
 
     def current(self, *sources):
-        """True if the folder was built from exactly these files. `done` records this after a build."""
+        """True if the directory was built from exactly these files. `done` records this after a build."""
         self.stamp = "\n".join(open(source, encoding="utf-8").read() for source in sources) + self.version
         try:
             with open(os.path.join(self.folder, "built-from"), encoding="utf-8") as built:
@@ -192,7 +192,7 @@ class JavaAhead(Java):
 class Java1(Java):
     http = True
     tls = False
-    told = 15
+    push_timeout = 15
 
 
 class Maintainer(Java):
@@ -268,7 +268,7 @@ class Node(Sdk):
     tools = ("node", "npm")
     http = True
     tls = True
-    told = 15
+    push_timeout = 15
 
     def build(self):
         source = os.path.join(CLIENTS, "node")
@@ -298,39 +298,39 @@ class Rust(Sdk):
         return [os.path.join(self.folder, "debug", "sdk-rust")]
 
 
-NO_CAS = "no compare-and-set in its interface"
-NO_GRAY = "no beta or tag publishing in its interface"
-IN_THE_LINE = "it puts the content into the request line, where 1 MiB in all is the limit"
-PULLERS = "what it pulls with leaves it no time to register more: 6,200 keys in 5 minutes"
-NOT_TOLD = "when the content it asks for after a notification is not there, its listeners hear nothing"
-FULL_TASK = "its key number 3,000 of 3,000 belongs to a second task, which starts with key 3,001"
-FOUR_MIB = "it takes no message above 4 MiB from a server, whatever it is told (gRPC's default)"
-FIRST = "the first content it sees of a config is not told"
-COMPARES = "what has not changed yet it compares every 5 s, told or not"
+NO_CAS = "no compare-and-set in the SDK's API"
+NO_GRAY = "no beta or tag publishing in the SDK's API"
+CONTENT_IN_URL = "the SDK sends the content in the request line, which is limited to 1 MiB"
+PULLERS = "the SDK's polling starves listener registration: 6,200 keys in 5 minutes"
+NO_DELETE_EVENT = "the SDK does not notify listeners when a config is deleted"
+FULL_TASK = "the SDK assigns key 3,000 to a second polling task, which only starts with key 3,001"
+FOUR_MIB = "the SDK rejects messages above 4 MiB (gRPC's default), regardless of its settings"
+FIRST = "the SDK does not notify listeners of a config's initial content"
+COMPARES = "the SDK compares unchanged configs every 5 s, even without a notification"
 NO_FUZZY = "fuzzy watches came with Java 3.0"
 NO_LOCK = "locks came with Java 3.0"
-NO_WAITING = "locks that wait came with Java 3.3"
-NO_BATCH = "no batches in its interface"
-NO_BEATS = "its connection keeps its instances alive"
-NO_UDP = "it is pushed to over its connection"
-NO_PICK = "it does not choose among instances"
-NO_INITIAL = "what is there when it subscribes is not told"
-NO_ILL = "its filter is healthy ones or all"
-WEIGHTLESS = "instances of weight 0 are listed as all others"
-NO_EMPTIES = "an empty list is ignored, and what was there before is kept"
-LATE = "its first beat comes 10 s after it started"
+NO_WAITING = "blocking locks came with Java 3.3"
+NO_BATCH = "no batches in the SDK's API"
+NO_BEATS = "the SDK keeps instances alive through its connection, without heartbeats"
+NO_UDP = "the SDK receives pushes over its connection, not over UDP"
+NO_PICK = "the SDK has no instance selection"
+NO_INITIAL = "the SDK does not notify subscribers of the initial instance list"
+NO_UNHEALTHY = "the SDK cannot select only unhealthy instances"
+WEIGHTLESS = "the SDK does not filter out instances with weight 0"
+NO_EMPTIES = "the SDK ignores an empty list and keeps the previous one"
+LATE = "the SDK sends its first heartbeat 10 s after startup"
 NO_TLS = "TLS over gRPC came with Java 2.2"
-NO_LIST = "no list of services in its interface"
-NO_PORT = "it gives no UDP port"
-NOT_ITS_OWN = "it tells its outward address; over loopback that is not where it speaks from, and nobody else is sent to"
-ONE_EAR = "its listeners hear of a service of that name and group in each namespace that the process has a client of"
+NO_LIST = "no list of services in the SDK's API"
+NO_PORT = "the SDK sends no UDP port"
+EXTERNAL_IP = "the SDK reports its external address, but the server pushes only to the source address (loopback)"
+SHARED_LISTENERS = "the SDK notifies listeners of same-named services in all namespaces that the process uses"
 
-SENDS_PASSWORD = "it sends its password with every request"
-NEEDS_GRPC = "it registers addresses over gRPC only"
-NO_SKILLS = "it does not download skills"
-OLD_CARDS = "its cards have the old form only"
-NOT_ASKED = "it does not answer when it is asked what it holds"
-NO_ENDPOINT = "its test client takes no endpoint"
+SENDS_PASSWORD = "the SDK sends its password with every request"
+NEEDS_GRPC = "the SDK registers addresses over gRPC only"
+NO_SKILLS = "the SDK does not download skills"
+OLD_CARDS = "the SDK supports only the old agent card format"
+NO_CACHE_QUERY = "the SDK does not respond to queries for its cached configs"
+NO_ENDPOINT = "the test client has no endpoint option"
 
 NO_BATCHES = {"batch": NO_BATCH, "wide": NO_BATCH, "too-wide": NO_BATCH}
 # Cases that do not apply to SDKs with gRPC.
@@ -338,18 +338,31 @@ GRPC = {"beats": NO_BEATS, "udp": NO_UDP}
 OLD = {"fuzzy": NO_FUZZY, "watch": NO_FUZZY, "lock": NO_LOCK, "waiting": NO_WAITING}
 JAVA = {"beta": NO_GRAY, "tag": NO_GRAY, **GRPC}
 JAVA_30 = {**JAVA, "waiting": NO_WAITING}
-HTTP = {"held": NOT_ASKED, "cas": NO_CAS, "beta": NO_GRAY, "tag": NO_GRAY, "endpoint": NO_ENDPOINT, **NO_BATCHES, **OLD}
-PYTHON_OR_RUST = {"held": NOT_ASKED, **GRPC, **OLD, "9m": FOUR_MIB, "endpoint": NO_ENDPOINT}
+HTTP = {
+    "held": NO_CACHE_QUERY,
+    "cas": NO_CAS,
+    "beta": NO_GRAY,
+    "tag": NO_GRAY,
+    "endpoint": NO_ENDPOINT,
+    **NO_BATCHES,
+    **OLD,
+}
+PYTHON_OR_RUST = {"held": NO_CACHE_QUERY, **GRPC, **OLD, "9m": FOUR_MIB, "endpoint": NO_ENDPOINT}
 
 ALL = [
     JavaAhead("java33", "3.3.0", JAVA),
     Java("java3", "3.2.1-2026.03.30", JAVA_30),
     Java("java30", "3.0.3", JAVA_30),
     Java("java2", "2.5.1", {**JAVA, **OLD}),
-    Java("java20", "2.0.4", {**JAVA, **OLD, **NO_BATCHES}, quirks={"one ear": ONE_EAR, "clear": NO_TLS}),
+    Java("java20", "2.0.4", {**JAVA, **OLD, **NO_BATCHES}, quirks={"one ear": SHARED_LISTENERS, "clear": NO_TLS}),
     # After each refused poll this SDK doubles its pause.
     Java1("java1", "1.4.8", HTTP, quirks={"full task": FULL_TASK, "again": 60}),
-    Go("go", "2.3.5", {"held": NOT_ASKED, **GRPC, **OLD}, quirks={"removal": NOT_TOLD, "bulk": 6, "unbatch": NO_BATCH}),
+    Go(
+        "go",
+        "2.3.5",
+        {"held": NO_CACHE_QUERY, **GRPC, **OLD},
+        quirks={"removal": NO_DELETE_EVENT, "bulk": 6, "unbatch": NO_BATCH},
+    ),
     Python3(
         "python3",
         "3.2.0",
@@ -367,13 +380,13 @@ ALL = [
     Python0(
         "python0",
         "0.1.17",
-        {**HTTP, "1m": IN_THE_LINE, "9m": IN_THE_LINE, "10000": PULLERS, "services": NO_LIST, "udp": NO_PORT},
-        quirks={"initial": NO_INITIAL, "pick": NO_PICK, "both healths": NO_ILL, "weightless": WEIGHTLESS},
+        {**HTTP, "1m": CONTENT_IN_URL, "9m": CONTENT_IN_URL, "10000": PULLERS, "services": NO_LIST, "udp": NO_PORT},
+        quirks={"initial": NO_INITIAL, "pick": NO_PICK, "both healths": NO_UNHEALTHY, "weightless": WEIGHTLESS},
     ),
     Node(
         "node",
         "2.6.3",
-        {**HTTP, "services": NO_LIST, "udp": NOT_ITS_OWN},
+        {**HTTP, "services": NO_LIST, "udp": EXTERNAL_IP},
         quirks={
             "empties": NO_EMPTIES,
             "pick": NO_PICK,
@@ -388,7 +401,14 @@ ALL = [
         "rust",
         "0.8.3",
         {**PYTHON_OR_RUST, "created": FIRST},
-        quirks={"removal": NOT_TOLD, "relisten": 15, "bulk": 15, "first": FIRST, "unbatch": NO_BATCH, "again": 20},
+        quirks={
+            "removal": NO_DELETE_EVENT,
+            "relisten": 15,
+            "bulk": 15,
+            "first": FIRST,
+            "unbatch": NO_BATCH,
+            "again": 20,
+        },
     ),
     Maintainer("maintainer", "3.2.1-2026.03.30"),
 ]

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Versions of what they bring along are fixed by their own published poms (no ranges), so the same versions are always
+<!-- Versions of transitive dependencies are fixed by their own published poms (no ranges), so the same versions are always
      the same set. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

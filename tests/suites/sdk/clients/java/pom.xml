@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- One source for three generations of nacos-client; `-Dnacos.version` chooses. Versions of what they bring
-     along are fixed by their own published poms (no ranges), so the same version is always the same set. -->
+<!-- One source for three generations of nacos-client; `-Dnacos.version` chooses. Versions of transitive
+     dependencies are fixed by their own published poms (no ranges), so the same version is always the same set. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>rnacos.tests</groupId>

@@ -61,9 +61,9 @@ final class ConfigMethods {
         report.method("getConfigHistoryInfo", this::change);
         report.method("getPreviousConfigHistoryInfo", this::changeBefore);
         report.method("updateLocalCacheFromStore",
-                () -> Report.check(writer.updateLocalCacheFromStore().contains("success"), "it does not tell of success"));
+                () -> Report.check(writer.updateLocalCacheFromStore().contains("success"), "the response does not report success"));
         report.method("setLogLevel", () -> Report.check(writer.setLogLevel("config-server", "INFO").contains("INFO"),
-                "it does not tell the level"));
+                "the response does not contain the level"));
         report.method("deleteConfigs", this::deleteSeveral);
         report.method("deleteConfig", this::delete);
         report.complete(ConfigMaintainerService.class, CoreMaintainerService.class);
@@ -114,7 +114,7 @@ final class ConfigMethods {
     }
 
     private void describe() throws Exception {
-        Report.check(writer.updateConfigMetadata(full, GROUP, space, "described anew", "green"), "it said no");
+        Report.check(writer.updateConfigMetadata(full, GROUP, space, "described anew", "green"), "the call returned false");
         report.soon(() -> {
             ConfigDetailInfo found = reader.getConfig(full, GROUP, space);
             Report.equal("desc", found.getDesc(), "described anew");
@@ -169,7 +169,7 @@ final class ConfigMethods {
         report.soon(() -> {
             List<ConfigBasicInfo> found = reader.getConfigListByNamespace(space);
             Report.equal("configs", found.size(), 4);
-            Report.check(found.stream().allMatch(config -> config.getGroupName().equals(GROUP)), "the group is not told");
+            Report.check(found.stream().allMatch(config -> config.getGroupName().equals(GROUP)), "the group is missing");
         });
     }
 
@@ -217,10 +217,10 @@ final class ConfigMethods {
 
     private void publishBeta() throws Exception {
         Report.check(writer.publishBetaConfig(run + "-3", GROUP, space, "beta", "shop", "me", null, null, "text", "127.0.0.9"),
-                "it said no");
+                "the call returned false");
         Report.equal("the formal content", writer.getConfig(run + "-3", GROUP, space).getContent(), "three");
         Report.check(writer.publishBetaConfig(run + "-1", DEFAULT, PUBLIC, "beta", null, null, null, null, null, "127.0.0.9"),
-                "it said no");
+                "the call returned false");
     }
 
     private void queryBeta() throws Exception {
@@ -236,8 +236,8 @@ final class ConfigMethods {
     }
 
     private void stopBeta() throws Exception {
-        Report.check(writer.stopBeta(run + "-1", DEFAULT), "it said no");
-        Report.check(writer.stopBeta(run + "-3", GROUP, space), "it said no");
+        Report.check(writer.stopBeta(run + "-1", DEFAULT), "the call returned false");
+        Report.check(writer.stopBeta(run + "-3", GROUP, space), "the call returned false");
         report.soon(() -> Report.refused(404, "not in beta", () -> reader.queryBeta(run + "-3", GROUP, space)));
     }
 
@@ -254,7 +254,7 @@ final class ConfigMethods {
             Report.equal("operations", found.stream().map(one -> one.getOpType().trim()).toList(), List.of("D", "U", "I"));
             Report.equal("dataId", found.get(0).getDataId(), run + "-4");
             Report.equal("publishType", found.get(0).getPublishType(), "formal");
-            Report.check(found.stream().allMatch(one -> one.getModifyTime() > 0), "modifyTime is not told");
+            Report.check(found.stream().allMatch(one -> one.getModifyTime() > 0), "modifyTime is missing");
         });
     }
 
@@ -278,15 +278,15 @@ final class ConfigMethods {
     private void deleteSeveral() throws Exception {
         List<Long> ids = List.of(reader.getConfig(run + "-3", GROUP, space).getId(),
                 reader.getConfig(full, GROUP, space).getId());
-        Report.check(writer.deleteConfigs(ids), "it said no");
-        names("what is left", () -> reader.listConfigs(space), "-5");
+        Report.check(writer.deleteConfigs(ids), "the call returned false");
+        names("remaining configs", () -> reader.listConfigs(space), "-5");
     }
 
     private void delete() throws Exception {
         Report.check(writer.deleteConfig(run + "-1"), "1 was not deleted");
         Report.check(writer.deleteConfig(run + "-2", GROUP), "2 was not deleted");
         Report.check(writer.deleteConfig(run + "-5", GROUP, space), "5 was not deleted");
-        names("what is left", () -> reader.listConfigs(space));
+        names("remaining configs", () -> reader.listConfigs(space));
         report.soon(() -> Report.refused(404, "not exist", () -> reader.getConfig(run + "-1")));
         writer.deleteConfig(run + "-copy", "COPIES");
         writer.deleteNamespace(space);

@@ -19,7 +19,7 @@ final class CoreMethods {
     private final CoreMaintainerService reader;
     private final NamingService application;
     private final List<String> servers;
-    /** Names are of this run alone. */
+    /** Prefix that makes the names of this run unique. */
     private final String run = "s" + System.nanoTime();
 
     CoreMethods(Report report, CoreMaintainerService writer, CoreMaintainerService reader, NamingService application,
@@ -43,13 +43,13 @@ final class CoreMethods {
 
     private void state() {
         report.method("getServerState", this::serverState);
-        report.method("liveness", () -> Report.check(reader.liveness(), "it is not alive"));
+        report.method("liveness", () -> Report.check(reader.liveness(), "the server is not alive"));
         report.broken("readiness", "ErrCode:404", "the SDK asks at a path that Nacos does not have",
-                () -> Report.check(reader.readiness(), "it is not ready"));
+                () -> Report.check(reader.readiness(), "the server is not ready"));
         report.method("getIdGenerators", this::ids);
         report.method("updateLogLevel", () -> writer.updateLogLevel("core", "INFO"));
         report.method("listClusterNodes", this::nodes);
-        // The members of this server's clusters stand in its log, not in a file or at an address server.
+        // rnacos stores the cluster members in its Raft log, not in a file or on an address server.
         report.method("updateLookupMode", () -> Report.refused(400, "members", () -> writer.updateLookupMode("file")));
         report.method("raftOps", this::leader);
     }
@@ -97,7 +97,7 @@ final class CoreMethods {
         List<IdGeneratorInfo> found = reader.getIdGenerators();
         Report.check(!found.isEmpty(), "none");
         for (IdGeneratorInfo one : found) {
-            Report.check(one.getResource() != null && one.getInfo().getCurrentId() != null, "a number is not told");
+            Report.check(one.getResource() != null && one.getInfo().getCurrentId() != null, "a number is missing");
         }
     }
 
@@ -106,14 +106,14 @@ final class CoreMethods {
             Collection<NacosMember> found = reader.listClusterNodes("", "");
             Set<String> addresses = new TreeSet<>(found.stream().map(NacosMember::getAddress).toList());
             Report.equal("addresses", addresses, new TreeSet<>(servers));
-            Report.check(found.stream().allMatch(node -> node.getState() == NodeState.UP), "not all are UP");
+            Report.check(found.stream().allMatch(node -> node.getState() == NodeState.UP), "not all nodes are UP");
         });
         Report.equal("nodes of an address", reader.listClusterNodes(servers.get(0), null).size(), 1);
         Report.equal("nodes that are UP", reader.listClusterNodes(null, "UP").size(), servers.size());
         Report.equal("nodes that are DOWN", reader.listClusterNodes("", "DOWN").size(), 0);
     }
 
-    /** Leadership is handed to the first node, whoever has it. */
+    /** Transfers leadership to the first node. */
     private void leader() throws Exception {
         String leader = servers.get(0);
         writer.raftOps("transferLeader", leader, "naming_persistent_service_v2");
@@ -126,8 +126,8 @@ final class CoreMethods {
             Report.check(!found.isEmpty(), "none");
             for (Map.Entry<String, ConnectionInfo> one : found.entrySet()) {
                 Report.equal("connectionId", one.getValue().getMetaInfo().getConnectionId(), one.getKey());
-                Report.check(one.getValue().getMetaInfo().getVersion() != null, "the version is not told");
-                Report.check(one.getValue().getMetaInfo().getCreateTime() != null, "createTime is not told");
+                Report.check(one.getValue().getMetaInfo().getVersion() != null, "the version is missing");
+                Report.check(one.getValue().getMetaInfo().getCreateTime() != null, "createTime is missing");
             }
         });
     }
@@ -144,7 +144,7 @@ final class CoreMethods {
         });
     }
 
-    /** The application is sent to the last node; where there is one node, it comes back. */
+    /** Redirects the application to the last node. With a single node, it reconnects to that node. */
     private void moveOne() throws Exception {
         String id = writer.getCurrentClients().keySet().iterator().next();
         told(writer.reloadSingleClient(id, servers.get(servers.size() - 1)));
@@ -161,7 +161,7 @@ final class CoreMethods {
     }
 
     private void create() throws Exception {
-        Report.check(writer.createNamespace(run, run + " name", "größe"), "it said no");
+        Report.check(writer.createNamespace(run, run + " name", "größe"), "the call returned false");
         // The SDK sends no id here, which Nacos refuses too.
         Report.refused(400, "namespaceId", () -> writer.createNamespace(run + " unnumbered", "has no id"));
         Report.refused(400, "", () -> writer.createNamespace(run, "again", ""));
@@ -193,12 +193,12 @@ final class CoreMethods {
     }
 
     private void update() throws Exception {
-        Report.check(writer.updateNamespace(run, run + " renamed", "other"), "it said no");
+        Report.check(writer.updateNamespace(run, run + " renamed", "other"), "the call returned false");
         report.soon(() -> Report.equal("namespaceDesc", named(run + " renamed").getNamespaceDesc(), "other"));
     }
 
     private void delete() throws Exception {
-        Report.check(writer.deleteNamespace(run), "it said no");
+        Report.check(writer.deleteNamespace(run), "the call returned false");
         report.soon(() -> Report.equal("there", reader.checkNamespaceIdExist(run), false));
     }
 }

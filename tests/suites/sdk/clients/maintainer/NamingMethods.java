@@ -28,7 +28,7 @@ final class NamingMethods {
     private static final String PUBLIC = "public";
     private static final String IP = "127.0.0.1";
     private static final String UNREADABLE = "Deserialization";
-    private static final String BARE = "the SDK wants the bare value, and Nacos answers it as the data of a result";
+    private static final String BARE = "the SDK expects a bare value, but Nacos wraps it in a result";
 
     private final Report report;
     private final NamingMaintainerService writer;
@@ -410,7 +410,7 @@ final class NamingMethods {
         List<ClientServiceInfo> found = writer.getSubscribeServiceList(publisher().getClientId());
         Report.equal("services", found.stream().map(ClientServiceInfo::getServiceName).sorted().toList(),
                 List.of(name(0), name(1)));
-        Report.check(found.get(0).getSubscriberInfo().getAgent().startsWith("Nacos-Java-Client"), "the agent is not told");
+        Report.check(found.get(0).getSubscriberInfo().getAgent().startsWith("Nacos-Java-Client"), "the agent is missing");
     }
 
     private void metrics() throws Exception {

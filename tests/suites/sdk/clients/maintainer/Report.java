@@ -85,7 +85,7 @@ final class Report {
             work.run();
         } catch (NacosException refusal) {
             check(refusal.getErrCode() == code && String.valueOf(refusal.getErrMsg()).contains(word),
-                    "wanted " + code + " and \"" + word + "\", but was told " + refusal);
+                    "expected " + code + " and \"" + word + "\", but got " + refusal);
             return;
         }
         throw new AssertionError("was not refused");
@@ -110,7 +110,7 @@ final class Report {
         for (Method method : type.getMethods()) {
             String signature = signature(method);
             if (!Modifier.isStatic(method.getModifiers()) && !called.contains(signature) && !others.contains(signature)) {
-                add(signature, "nobody called it");
+                add(signature, "the method was never called");
             }
         }
     }

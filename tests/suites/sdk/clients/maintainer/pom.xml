@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- nacos-client of the same version is the application that the maintainer looks at. Versions of what they bring along are
+<!-- nacos-client of the same version is the application that the maintainer looks at. Versions of transitive dependencies are
      fixed by their own published poms (no ranges), so the same version is always the same set. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

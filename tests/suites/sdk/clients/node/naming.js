@@ -1,4 +1,4 @@
-// The part for services of the Node SDK, controlled by the line protocol of tests/suites/sdk.
+// The naming API of the Node SDK, controlled by the line protocol of tests/suites/sdk.
 'use strict';
 
 const { NacosNamingClient } = require('nacos');
@@ -57,7 +57,7 @@ async function run(client, command, say) {
       client.unSubscribe({ serviceName: service, groupName: group, clusters }, subscriptions.get(listener));
       return true;
     case 'close':
-      // close() would wait for the end of the present poll.
+      // close() would wait for the end of the current poll.
       client.close().catch(error => logger.warn(error.message));
       return true;
     default: throw new Error('unsupported: ' + op);

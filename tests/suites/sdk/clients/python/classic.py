@@ -32,7 +32,7 @@ def connect(command):
     )
     # The cache is switched off, since cached values would hide errors of the server.
     client.set_options(no_snapshot=True, default_timeout=command.get("timeoutMs", 5000) / 1000)
-    # The SDK reads this folder even with no_snapshot, so each process needs its own.
+    # The SDK reads this directory even with no_snapshot, so each process needs its own.
     client.snapshot_base = os.path.join(SCRATCH, "snapshot", command["client"])
     client.failover_base = os.path.join(SCRATCH, "failover", command["client"])
     clients[command["client"]] = client
@@ -42,10 +42,10 @@ def connect(command):
 
 
 def listener_of(name):
-    def told(change):
+    def on_change(change):
         say({"event": "change", "listener": name, "content": change["content"]})
 
-    return told
+    return on_change
 
 
 def run(command):
@@ -75,7 +75,7 @@ def run(command):
 def answer(command):
     try:
         say({"id": command["id"], "ok": run(command)})
-    except Exception as error:  # whatever it is, the driver is told
+    except Exception as error:  # report every error to the driver
         say({"id": command["id"], "error": type(error).__name__ + ": " + str(error)})
 
 

@@ -1,4 +1,4 @@
-"""The part for services of nacos-sdk-python 0.1.x, controlled by the line protocol of tests/suites/sdk."""
+"""The naming API of nacos-sdk-python 0.1.x, controlled by the line protocol of tests/suites/sdk."""
 
 from nacos.listener import SubscribeListener
 
@@ -24,14 +24,14 @@ def listed(hosts):
 def subscribe(client, command, say):
     service = command["service"]
 
-    def told(_event, _change):
+    def on_change(_event, _change):
         # The SDK reports one instance at a time. The complete list is in its memory.
         known = client.subscribed_local_manager.get_local_instances(service) or {}
         hosts = [one.instance for one in list(known.values())]
         say({"event": "instances", "listener": command["listener"], "hosts": listed(hosts)})
 
     client.subscribe(
-        SubscribeListener(fn=told, listener_name=command["listener"]),
+        SubscribeListener(fn=on_change, listener_name=command["listener"]),
         POLL_SECONDS,
         service_name=service,
         group_name=command["group"],
@@ -70,7 +70,7 @@ def run(client, command, say):
             metadata=instance["metadata"],
             enable=instance["enabled"],
             healthy=instance["healthy"],
-            # Without this the SDK sends no beats.
+            # Without this the SDK sends no heartbeats.
             heartbeat_interval=int(instance["metadata"].get("preserved.heart.beat.interval", 5000)) / 1000,
             **where,
         )

@@ -48,10 +48,10 @@ async def connect(command):
 
 
 def listener_of(name):
-    async def told(_tenant, _data_id, _group, content):
+    async def on_change(_tenant, _data_id, _group, content):
         say({"event": "change", "listener": name, "content": content})
 
-    return told
+    return on_change
 
 
 async def run(command):
@@ -94,7 +94,7 @@ async def answer(command):
         say({"id": command["id"], "ok": await run(command)})
     except NacosException as error:
         say({"id": command["id"], "error": f"NacosException {error.error_code}: {error}"})
-    except Exception as error:  # whatever it is, the driver is told
+    except Exception as error:  # report every error to the driver
         say({"id": command["id"], "error": f"{type(error).__name__}: {error}"})
 
 

@@ -1,4 +1,4 @@
-"""The part for the AI registry of nacos-sdk-python 3.x, controlled by the line protocol of tests/suites/sdk."""
+"""The AI registry API of nacos-sdk-python 3.x, controlled by the line protocol of tests/suites/sdk."""
 
 clients = {}
 
@@ -55,18 +55,18 @@ async def run(command, say):
 async def subscribe(registry, command, say):
     from v2.nacos.ai.model import ai_param
 
-    async def told(*values):
+    async def on_change(*values):
         # The value is the last argument, after its names.
         say({"event": "ai", "listener": command["listener"], "value": shown(values[-1])})
 
     name, kind = command["name"], command["kind"]
     if kind == "server":
-        param = ai_param.SubscribeMcpServerParam(mcp_name=name, subscribe_callback=told)
+        param = ai_param.SubscribeMcpServerParam(mcp_name=name, subscribe_callback=on_change)
         return shown(await registry.subscribe_mcp_server(param))
     if kind == "card":
-        param = ai_param.SubscribeAgentCardParam(agent_name=name, subscribe_callback=told)
+        param = ai_param.SubscribeAgentCardParam(agent_name=name, subscribe_callback=on_change)
         return shown(await registry.subscribe_agent_card(param))
-    param = ai_param.SubscribePromptParam(prompt_key=name, subscribe_callback=told)
+    param = ai_param.SubscribePromptParam(prompt_key=name, subscribe_callback=on_change)
     return shown(await registry.subscribe_prompt(param))
 
 

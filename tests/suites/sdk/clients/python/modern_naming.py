@@ -1,4 +1,4 @@
-"""The part for services of nacos-sdk-python 2.x and 3.x, controlled by the line protocol of tests/suites/sdk."""
+"""The naming API of nacos-sdk-python 2.x and 3.x, controlled by the line protocol of tests/suites/sdk."""
 
 from v2.nacos import (
     BatchRegisterInstanceParam,
@@ -54,14 +54,14 @@ def listed(hosts):
 
 
 def subscription(command, say):
-    async def told(hosts):
+    async def on_change(hosts):
         say({"event": "instances", "listener": command["listener"], "hosts": listed(hosts)})
 
     return SubscribeServiceParam(
         service_name=command["service"],
         group_name=command["group"],
         clusters=command["clusters"],
-        subscribe_callback=told,
+        subscribe_callback=on_change,
     )
 
 

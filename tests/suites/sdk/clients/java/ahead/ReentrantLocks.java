@@ -8,7 +8,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
-/** Locks that belong to a thread, can be taken several times and wait; nacos-client has them since 3.3. */
+/** Reentrant, blocking locks that are owned by a thread; nacos-client has them since 3.3. */
 public final class ReentrantLocks {
     private static final Map<String, Owner> OWNERS = new ConcurrentHashMap<>();
 
