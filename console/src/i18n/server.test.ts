@@ -87,7 +87,7 @@ test('every translation has a message, or is a part of one', () => {
 
 test('values stay, and those that are messages are translated too', () => {
   expect(inOwnWords("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
-  expect(inOwnWords('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew it; the new files are loaded without a restart')).toBe(
+  expect(inOwnWords('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew the certificate; the new files are loaded without a restart')).toBe(
     '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
   );
   expect(inOwnWords('Code: 403, Message: token expired!.')).toBe('登录已过期');

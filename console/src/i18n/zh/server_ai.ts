@@ -19,7 +19,7 @@ export const ofAi: Record<string, string> = {
   'exists only in this cluster': '仅存在于此处',
   'exists only in this cluster; use `rnacos export nacos` to copy it': '仅存在于此处；可用 rnacos export nacos 复制',
   'the remote registry does not support prompts and skills': '对方注册中心不支持提示词和技能',
-  'these are specific to each cluster; configure them again in the target': '每个集群各自独立，请重新设置',
+  'cluster-specific settings are not copied; configure them again in the target': '每个集群各自独立，请重新设置',
   'no draft version exists': '没有草稿',
   'version {} is still a draft: submit or delete it first': '版本 {1} 仍是草稿：请先提交或删除它',
   'version {} already exists': '版本 {1} 已存在',

@@ -28,7 +28,7 @@ export const ofFollowing: Record<string, string> = {
   'the request body is larger than {} bytes: send the entries in batches': '请求体超过 {1} 字节，请分批发送',
   'invalid list of sync base entries: {}': '同步基线条目列表无效：{1}',
   'aliases contains an invalid registry ID': 'aliases 包含无效的注册中心 ID',
-  'a name is too long or contains a null character': '名称过长或包含空字符',
+  'a name in the entry is too long or contains a null character': '名称过长或包含空字符',
   'changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it': '上次同步后仅在目标端修改过；--ignore-base --policy overwrite 可覆盖它',
   'deleted in the target since the last sync; use --ignore-base to recreate it': '上次同步后已在目标端删除；--ignore-base 可重新创建它',
   "conflict: changed on both sides; the target's version is overwritten": '冲突：两侧都已修改，目标端的版本被覆盖',
