@@ -139,7 +139,10 @@ pub struct ResourceUsage {
 impl RunResults {
     /// Computes the results per operation.
     pub fn compute_per_operation(&mut self, spent: ResourceUsage) {
-        #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "the values are far below 2^52, so they fit in an f64 exactly"
+        )]
         let (operations, mib) = (self.operations.max(1) as f64, |bytes: u64| {
             bytes as f64 / f64::from(1 << 20)
         });
@@ -147,7 +150,10 @@ impl RunResults {
         if let Some(server) = spent.server {
             self.server_cpu_us_per_op = Some(server.cpu.as_secs_f64() * 1e6 / operations);
             self.server_rss_mib = Some(mib(server.rss_bytes));
-            #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+            #[expect(
+                clippy::cast_precision_loss,
+                reason = "the values are far below 2^52, so they fit in an f64 exactly"
+            )]
             let written = server.written_bytes as f64;
             self.written_bytes_per_op = Some(written / operations);
         }

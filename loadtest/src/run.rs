@@ -225,7 +225,10 @@ fn build_results(
     }
     errors.add(lost);
     let plan = &shared.plan;
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let per_second = operations as f64 / seconds;
     let mut figures = RunResults {
         name: plan.name.clone(),

@@ -130,7 +130,10 @@ pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPol
     let after = procfs::usage(&plan.pids)?;
     let answers = found.answers.load(Ordering::Relaxed) - answers;
     let latency_us = Latency::from_histogram(&found.latencies.lock().unwrap_or_else(PoisonError::into_inner));
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     Ok(McpPollingResults {
         servers: plan.servers,
         release_seconds,

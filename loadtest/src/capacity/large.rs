@@ -79,7 +79,10 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
     .await?;
     let seconds = started.elapsed().as_secs_f64();
     let checking = count.div_ceil(VERIFY_ONE_IN);
-    anyhow::ensure!(complete.load(Relaxed) == checking, "a pushed instance list is incomplete");
+    anyhow::ensure!(
+        complete.load(Relaxed) == checking,
+        "a pushed instance list is incomplete"
+    );
     Ok(vec![
         ("instances", instances as f64),
         ("subscribers", count as f64),

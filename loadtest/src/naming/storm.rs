@@ -258,7 +258,10 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
     let fewest_restarted = (0..plan.clients).map(restarted_in).min().unwrap_or(0);
     drop(restarted);
     let known = !plan.pids.is_empty();
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let peak_mib = usage.rss_peak_bytes as f64 / f64::from(1 << 20);
     Ok(RollingRestartResults {
         name: plan.name.clone(),
