@@ -17,9 +17,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{PushHandler, Sdk};
+use crate::grpc::{ClientOptions, PushHandler, Sdk};
 use crate::procfs;
-use crate::sessions::open_many;
+use crate::sessions::open_many_with_options;
 
 pub mod config;
 
@@ -75,6 +75,9 @@ pub(crate) type PushMatcher = Arc<dyn Fn(&Payload, u32) -> bool + Send + Sync>;
 pub(crate) trait FanoutTarget {
     /// Pause before and after each change.
     const PAUSE: Duration;
+
+    /// Options of the clients. Nacos accepts subscriptions only from naming clients.
+    const CLIENT: ClientOptions;
 
     /// Returns the function that recognises the pushes about a change.
     fn push_matcher(&self) -> PushMatcher;
@@ -167,9 +170,15 @@ pub(crate) async fn measure<S: FanoutTarget>(
     }
     let cpu = procfs::usage(&plan.pids)?.cpu.saturating_sub(cpu);
     let told = collected.told.len();
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let per = |amount: f64, count: u64| (!plan.pids.is_empty()).then_some(amount / count.max(1) as f64);
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let grown_kib = held.saturating_sub(before) as f64 / 1024.0;
     Ok(FanoutResults {
         name: plan.name.clone(),
@@ -205,7 +214,7 @@ async fn connect_clients<S: FanoutTarget>(
             }
         })
     };
-    let mut clients = open_many(plan.clients, http, &on_push).await?;
+    let mut clients = open_many_with_options(S::CLIENT, plan.clients, http, &on_push).await?;
     for client in &mut clients {
         subject.join(client).await?;
     }

@@ -15,7 +15,9 @@ use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::content::SeededRng;
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{
+    ClientOptions, PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open,
+};
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
@@ -35,6 +37,16 @@ pub async fn open_many(
     http: &[SocketAddr],
     on_push: &dyn Fn(usize) -> PushHandler,
 ) -> anyhow::Result<Vec<Sdk>> {
+    open_many_with_options(ClientOptions::PLAIN, count, http, on_push).await
+}
+
+/// Like [`open_many`], with other client options.
+pub(crate) async fn open_many_with_options(
+    options: ClientOptions,
+    count: usize,
+    http: &[SocketAddr],
+    on_push: &dyn Fn(usize) -> PushHandler,
+) -> anyhow::Result<Vec<Sdk>> {
     raise_open_file_limit(count as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let permits = Arc::new(Semaphore::new(CONCURRENT_CONNECTS_MAX));
     let mut opening = JoinSet::new();
@@ -42,7 +54,7 @@ pub async fn open_many(
         let (permits, address, on_push) = (Arc::clone(&permits), grpc_address(*address), on_push(number));
         opening.spawn(async move {
             let _permit = permits.acquire_owned().await?;
-            let sdk = timeout(REQUEST_TIMEOUT, Sdk::open(address, on_push)).await;
+            let sdk = timeout(REQUEST_TIMEOUT, Sdk::open_with_options(options, address, on_push)).await;
             sdk.context("connection timed out")?
                 .with_context(|| format!("connection {number} to {address}"))
         });
@@ -268,7 +280,10 @@ impl<'p> IdleConnections<'p> {
         since: Duration,
     ) -> IdleReport {
         let known = |value: f64| (!self.plan.pids.is_empty()).then_some(value);
-        #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "the values are far below 2^52, so they fit in an f64 exactly"
+        )]
         let (rss, empty, clients) = (
             usage.rss_bytes as f64,
             empty_bytes as f64,

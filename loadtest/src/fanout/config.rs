@@ -12,7 +12,7 @@ use proto::nacos::config::{
 use tokio::time::timeout;
 
 use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::{GROUP, resolve};
 
 /// Measures the time from a config publish until each listener is notified.
@@ -35,6 +35,7 @@ struct Config {
 impl FanoutTarget for Config {
     /// The pause keeps acknowledgements of the last change out of the next measurement.
     const PAUSE: Duration = Duration::from_millis(200);
+    const CLIENT: ClientOptions = ClientOptions::PLAIN;
 
     fn push_matcher(&self) -> PushMatcher {
         config_push_matcher(self.data_id.clone())

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::{GROUP, InstanceList, REGISTER, Registration, instance_number};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::resolve;
 
 /// Number of instances in the service besides the one that changes.
@@ -45,6 +45,7 @@ struct Service {
 impl FanoutTarget for Service {
     /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
+    const CLIENT: ClientOptions = ClientOptions::NAMING;
 
     fn push_matcher(&self) -> PushMatcher {
         Arc::new(|push, round| pushed_change_number(push) == Some(round))
@@ -122,7 +123,7 @@ async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow
     for instance in 0..=OTHER_INSTANCES {
         let mut sdk = timeout(
             NOTIFICATION_TIMEOUT,
-            Sdk::open(grpc_address(http[0]), ignore_pushes()),
+            Sdk::open_with_options(Service::CLIENT, grpc_address(http[0]), ignore_pushes()),
         )
         .await
         .context("connection timed out")??;
