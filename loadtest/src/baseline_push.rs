@@ -120,6 +120,9 @@ mod tests {
             phase: Duration::from_millis(100),
             changes_per_second: 50.0,
             after_loss: Duration::ZERO,
+            skipped: Vec::new(),
+            connect_timeout: Duration::from_secs(300),
+            change_timeout: Duration::from_secs(300),
         };
         let pushing = crate::baseline_server::BaselineServerOptions {
             pushes: true,

@@ -22,8 +22,12 @@ use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
-/// Time limit for all instance lists to converge.
-const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(300);
+// The names of the phases.
+pub(crate) const ARRIVE: &str = "arrive";
+pub(crate) const IDLE: &str = "idle";
+pub(crate) const CHANGE: &str = "change";
+const NODE_LOSS: &str = "lose a node";
+
 /// Interval at which convergence is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -45,6 +49,23 @@ pub struct WorkdayPlan {
     /// How long instance lists are checked after a node is killed. Servers retain that node's instances for a
     /// while.
     pub after_loss: Duration,
+    /// Phases to skip.
+    pub skipped: Vec<OptionalPhase>,
+    /// Time limit for all lists to converge after the applications start, or a node is killed.
+    pub connect_timeout: Duration,
+    /// Time limit for all lists to converge at the end of the idle and change phases.
+    pub change_timeout: Duration,
+}
+
+/// A phase that follows the startup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum OptionalPhase {
+    /// Applications only send health checks.
+    Idle,
+    /// Instances change.
+    Change,
+    /// A node is killed.
+    NodeLoss,
 }
 
 /// Results of a run.
@@ -69,6 +90,8 @@ pub struct Phase {
     pub right_after_s: Option<f64>,
     /// Number of lists received, in responses and pushes.
     pub lists: u64,
+    /// Number of these lists that were pushed.
+    pub pushed_lists: u64,
     /// Time from an instance change until a subscriber receives it, in µs.
     pub delay_us: Latency,
     /// CPU time of all running nodes, in seconds.
@@ -85,6 +108,7 @@ pub struct Phase {
 }
 
 /// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, no node is lost.
+/// A phase that does not converge ends the run, because later phases would measure its remaining work.
 pub async fn run(
     plan: &WorkdayPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
@@ -100,30 +124,40 @@ pub async fn run(
     for number in 0..plan.applications {
         running.spawn(application::run_application(Arc::clone(&company), number));
     }
-    phases.push(measure.end("arrive", wait_for_convergence(&company).await)?);
+    phases.push(measure.end(ARRIVE, wait_for_convergence(&company, plan.connect_timeout).await)?);
+    let should_run = |phase, earlier: &[Phase]| {
+        !plan.skipped.contains(&phase) && earlier.iter().all(|phase| phase.right_after_s.is_some())
+    };
 
-    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
-    sleep(plan.phase).await;
-    phases.push(measure.end("idle", wait_for_convergence(&company).await)?);
-
-    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
-    let (started, mut dice) = (Instant::now(), SeededRng::new(1));
-    for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
-        sleep_until(started + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
-        company.change_instance(dice.next_below(plan.applications));
+    if should_run(OptionalPhase::Idle, &phases) {
+        let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
+        sleep(plan.phase).await;
+        phases.push(measure.end(IDLE, wait_for_convergence(&company, plan.change_timeout).await)?);
     }
-    phases.push(measure.end("change", wait_for_convergence(&company).await)?);
 
-    if let Some(kill) = kill.filter(|_| nodes.len() >= 3) {
+    if should_run(OptionalPhase::Change, &phases) {
+        let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
+        let (started, mut dice) = (Instant::now(), SeededRng::new(1));
+        for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
+            sleep_until(started + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
+            company.change_instance(dice.next_below(plan.applications));
+        }
+        phases.push(measure.end(CHANGE, wait_for_convergence(&company, plan.change_timeout).await)?);
+    }
+
+    if let Some(kill) = kill.filter(|_| nodes.len() >= 3 && should_run(OptionalPhase::NodeLoss, &phases)) {
         let lost = nodes.len() - 1;
         let measure = PhaseMeasurement::begin(&company, plan.pids.get(..lost).unwrap_or_default())?;
         company.mark_node_lost(lost);
         kill(lost)?;
         let watched_until = Instant::now() + plan.after_loss;
-        let right_after = wait_for_convergence(&company).await;
+        let right_after = wait_for_convergence(&company, plan.connect_timeout).await;
         sleep_until(watched_until).await;
-        let is_still_right = right_after.is_some() && wait_for_convergence(&company).await.is_some();
-        phases.push(measure.end("lose a node", right_after.filter(|_| is_still_right))?);
+        let is_still_right = right_after.is_some()
+            && wait_for_convergence(&company, plan.connect_timeout)
+                .await
+                .is_some();
+        phases.push(measure.end(NODE_LOSS, right_after.filter(|_| is_still_right))?);
     }
     Ok(WorkdayResults {
         name: plan.name.clone(),
@@ -133,9 +167,9 @@ pub async fn run(
 }
 
 /// Waits until every application is connected and has the correct lists. Returns how long that took.
-async fn wait_for_convergence(company: &SimulatedApplications) -> Option<Duration> {
+async fn wait_for_convergence(company: &SimulatedApplications, limit: Duration) -> Option<Duration> {
     let (started, mut from) = (Instant::now(), 0);
-    while started.elapsed() < CONVERGENCE_TIMEOUT {
+    while started.elapsed() < limit {
         // Waiting for the applications sequentially is cheap. At the end, all are checked together.
         match company.first_unconverged_application(from) {
             None if from == 0 => return Some(started.elapsed()),
@@ -177,6 +211,7 @@ impl<'a> PhaseMeasurement<'a> {
             seconds: self.begun.elapsed().as_secs_f64(),
             right_after_s: right_after.map(|time| time.as_secs_f64()),
             lists: tally.lists,
+            pushed_lists: tally.pushed_lists,
             delay_us: Latency::from_histogram(&tally.delays),
             cpu_s: used.cpu.as_secs_f64(),
             rss_mib: used.rss_bytes as f64 / f64::from(1 << 20),
@@ -206,8 +241,11 @@ impl fmt::Display for WorkdayResults {
             });
             write!(
                 f,
-                "\n  {:<12} {:>6.1} s: {right}, {} lists",
-                phase.name, phase.seconds, phase.lists
+                "\n  {:<12} {:>6.1} s: {right}, {} lists pushed, {} in responses",
+                phase.name,
+                phase.seconds,
+                phase.pushed_lists,
+                phase.lists - phase.pushed_lists
             )?;
             if phase.delay_us.max > 0 {
                 let (p50, p99) = (phase.delay_us.p50 as f64 / 1e3, phase.delay_us.p99 as f64 / 1e3);

@@ -126,6 +126,12 @@ pub(crate) struct WorkdayArguments {
     /// Seconds to observe the lists after a node is killed. A node is killed only in a cluster started from --peers.
     #[arg(long, default_value_t = 60)]
     after_loss: u64,
+    /// Phases to skip.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    skip: Vec<company::OptionalPhase>,
+    /// Seconds to wait for correct lists in each phase. A timeout ends the run.
+    #[arg(long, default_value_t = 300)]
+    timeout: u64,
 }
 
 /// Starts a fresh server for each run, since memory is measured.
@@ -166,6 +172,9 @@ async fn run_workday_on_server(
         phase: Duration::from_secs(arguments.seconds),
         changes_per_second: arguments.changes.into(),
         after_loss: Duration::from_secs(arguments.after_loss),
+        skipped: arguments.skip.clone(),
+        connect_timeout: Duration::from_secs(arguments.timeout),
+        change_timeout: Duration::from_secs(arguments.timeout),
     };
     let kill = tested.running.as_mut().map(|running| |node| running.kill(node));
     let figures = Box::pin(company::run(&plan, kill)).await?;
@@ -304,6 +313,7 @@ async fn fill_one(
         instances: arguments.instances,
         services: arguments.services,
         connections: arguments.connections,
+        settle: Duration::from_secs(10),
         rest: Duration::from_secs_f64(arguments.rest),
     };
     let mut full = filling::fill(plan).await?;

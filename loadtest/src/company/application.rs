@@ -40,6 +40,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before retrying after a rejection.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Number of runs that this process has started.
+static RUN_COUNT: AtomicUsize = AtomicUsize::new(0);
+
 /// All applications, and their statistics.
 pub(super) struct SimulatedApplications {
     /// gRPC addresses.
@@ -64,9 +67,17 @@ struct Application {
     known: Mutex<BTreeMap<usize, ServiceView>>,
 }
 
+/// How an application received a list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ListSource {
+    Response,
+    Push,
+}
+
 /// Statistics of a phase.
 pub(super) struct PhaseStats {
     pub(super) lists: u64,
+    pub(super) pushed_lists: u64,
     pub(super) short_lists: u64,
     pub(super) delays: Histogram<u64>,
     pub(super) refusals: u64,
@@ -77,6 +88,7 @@ impl Default for PhaseStats {
     fn default() -> Self {
         Self {
             lists: 0,
+            pushed_lists: 0,
             short_lists: 0,
             delays: histogram(),
             refusals: 0,
@@ -105,7 +117,11 @@ impl SimulatedApplications {
             nodes: http.iter().copied().map(grpc_address).collect(),
             lost: AtomicUsize::new(usize::MAX),
             applications: (0..applications).map(application).collect(),
-            prefix: format!("company-{}-{applications}-", std::process::id()),
+            prefix: format!(
+                "company-{}-{}-",
+                std::process::id(),
+                RUN_COUNT.fetch_add(1, SeqCst)
+            ),
             starting: Semaphore::new(STARTING_MAX),
             tally: Mutex::default(),
         }
@@ -154,7 +170,7 @@ impl SimulatedApplications {
     }
 
     /// Records a list that an application received.
-    fn record_list(&self, number: usize, list: &ServiceInfo<'_>) {
+    fn record_list(&self, number: usize, list: &ServiceInfo<'_>, source: ListSource) {
         // Some servers prefix the name with the group.
         let service = list
             .name
@@ -171,6 +187,7 @@ impl SimulatedApplications {
         let Some(news) = news else { return };
         let mut tally = lock_ignoring_poison(&self.tally);
         tally.lists += 1;
+        tally.pushed_lists += u64::from(source == ListSource::Push);
         tally.short_lists += u64::from(news.is_short);
         for (changed, seen) in news.changed {
             // If an instance has changed again, only the time of the later change is known.
@@ -235,7 +252,7 @@ async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize)
         if push.type_name() == NotifySubscriberRequest::TYPE
             && let Ok(push) = push.read::<NotifySubscriberRequest<'_>>()
         {
-            reported.record_list(number, &push.service_info);
+            reported.record_list(number, &push.service_info, ListSource::Push);
         }
     });
     let opened = timeout(
@@ -258,7 +275,11 @@ async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize)
         };
         let answer = send_request(&mut sdk, &request).await?;
         let list = parse_success::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
-        company.record_list(number, &list.context("the response contains no service")?);
+        company.record_list(
+            number,
+            &list.context("the response contains no service")?,
+            ListSource::Response,
+        );
     }
     let own = company.service_name(number / SERVICE_SIZE);
     let context = |config| ListenContext {

@@ -41,9 +41,6 @@ const READERS: usize = 16;
 /// Number of connections that register instances and send heartbeats over HTTP.
 const HTTP_CONNECTIONS: usize = 64;
 
-/// Delay between the last registration and the measurement of the idle server.
-const SETTLE_DELAY: Duration = Duration::from_secs(10);
-
 /// Protocol by which instances are registered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -72,6 +69,8 @@ pub struct FillPlan {
     pub services: u32,
     /// Number of gRPC connections that register instances.
     pub connections: usize,
+    /// Delay between the last registration and the measurement of the idle server.
+    pub settle: Duration,
     /// Duration of the measurement during which only heartbeats are sent.
     pub rest: Duration,
 }
@@ -244,7 +243,7 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
         nodes: http.len(),
         ..FillResults::default()
     };
-    let empty = measure_idle(&plan, plan.rest.min(SETTLE_DELAY)).await?;
+    let empty = measure_idle(&plan, plan.rest.min(plan.settle)).await?;
     let before = procfs::usage(&plan.pids)?;
     let started = Instant::now();
     let owners = register_instances(&plan, &http).await?;
@@ -258,15 +257,21 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
         figures.missing += swept.missing;
     }
     figures.spread_seconds = started.elapsed().as_secs_f64();
-    sleep(SETTLE_DELAY).await;
+    sleep(plan.settle).await;
     let beats = owners.heartbeat_count();
     let rest = measure_idle(&plan, plan.rest).await?;
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let per_second =
         owners.heartbeat_count().saturating_sub(beats) as f64 / plan.rest.as_secs_f64().max(1e-3);
     figures.beats_per_second = per_second;
     let usage = procfs::usage(&plan.pids)?;
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let (grown, rss, nodes) = (
         usage.rss_bytes.saturating_sub(before.rss_bytes) as f64,
         usage.rss_bytes as f64,
@@ -385,7 +390,10 @@ async fn measure_idle(plan: &FillPlan, duration: Duration) -> anyhow::Result<Idl
     let seconds = started.elapsed().as_secs_f64().max(1e-3);
     let now = Traffic::measure_between_processes(&plan.pids);
     let cpu = procfs::usage(&plan.pids)?.since(before).cpu.as_secs_f64();
-    #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52, so they fit in an f64 exactly")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let output = now
         .zip(traffic)
         .map(|(now, before)| now.bytes_since(&before) as f64 / seconds / plan.pids.len().max(1) as f64);
@@ -488,6 +496,7 @@ mod tests {
                 instances,
                 services,
                 connections,
+                settle: Duration::ZERO,
                 rest: Duration::ZERO,
             };
             let mut pairs = BTreeSet::new();
