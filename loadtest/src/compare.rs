@@ -17,6 +17,7 @@ use crate::figures::RunResults;
 use crate::peers::{Peer, RunningServer};
 use crate::process::ScratchDir;
 use crate::run::{Plan, Workload, run};
+use crate::statistics::{Summary, median};
 
 /// Settings of a server comparison, loaded from a JSON file.
 #[derive(Debug, Clone, Deserialize)]
@@ -197,33 +198,20 @@ impl Comparison {
                     .iter()
                     .zip(first.into_iter().flatten())
                     .map(|(mine, first)| cpu(mine) / cpu(first));
-                let mut ratios: Vec<f64> = ratios.filter(|ratio| ratio.is_finite()).collect();
-                let middle = median(&mut ratios);
+                let ratios = Summary::of(ratios.filter(|ratio| ratio.is_finite()));
                 rows.push(Row {
                     name: peer.name.clone(),
                     work,
                     connections: *connections,
-                    per_second: median(
-                        &mut mine.iter().map(|figures| figures.per_second).collect::<Vec<_>>(),
-                    ),
-                    cpu_us_per_op: median(&mut mine.iter().map(cpu).collect::<Vec<_>>()),
-                    cpu_ratio: [
-                        ratios.first().copied().unwrap_or(0.0),
-                        middle,
-                        ratios.last().copied().unwrap_or(0.0),
-                    ],
+                    per_second: median(mine.iter().map(|figures| figures.per_second)).unwrap_or(0.0),
+                    cpu_us_per_op: median(mine.iter().map(cpu)).unwrap_or(0.0),
+                    cpu_ratio: ratios.map_or([0.0; 3], |ratios| [ratios.min, ratios.median, ratios.max]),
                     errors: mine.iter().map(|figures| figures.errors.total()).sum(),
                 });
             }
         }
         rows
     }
-}
-
-/// Sorts the values and returns the middle one; 0 if there are none.
-fn median(values: &mut [f64]) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(0.0)
 }
 
 impl Report {
@@ -256,11 +244,5 @@ mod tests {
     fn unknown_field_is_rejected() {
         let wrong = r#"{"peers": [], "round": 3}"#;
         assert!(serde_json::from_str::<Comparison>(wrong).is_err());
-    }
-
-    #[test]
-    fn median_is_middle_of_sorted_values() {
-        assert!((median(&mut [3.0, 1.0, 2.0]) - 2.0).abs() < f64::EPSILON);
-        assert!(median(&mut []).abs() < f64::EPSILON);
     }
 }

@@ -6,7 +6,9 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::growth::{GROWTH_MAX, GrowingServer, Step, excessive_growth};
+use loadtest::growth::{
+    GrowingServer, MEASURED_STEPS, Step, compare_restored, excessive_growth, grow_and_compare,
+};
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
 use loadtest::run::{Plan, VerificationLevel, Workload};
@@ -18,14 +20,14 @@ pub(super) struct GrowthArguments {
     /// Path to the server binary to check.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Second server binary, measured alternately for comparison only.
+    /// Second server binary, measured afterwards for comparison only.
     #[arg(long)]
     beside: Option<PathBuf>,
     /// Final number of configs.
     #[arg(long, default_value_t = 1_000_000)]
     configs: u32,
-    /// Number of configs to add between measurements.
-    #[arg(long, default_value_t = 100_000)]
+    /// Number of configs to add between measurements, which is also the size of the reference node.
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(2..))]
     step: u32,
     /// Content size in bytes.
     #[arg(long, default_value_t = 128)]
@@ -44,10 +46,14 @@ pub(super) struct GrowthArguments {
 
 /// Runs the growth test once per core count. Fails if a cost grows with the number of configs.
 pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        arguments.configs / 2 >= arguments.step,
+        "--configs must be at least twice --step"
+    );
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-growth")?;
     let mut preloads = Vec::new();
     for cores in &arguments.cores {
-        // Do this first, so that a missing compiler is reported immediately and not after half an hour.
+        // Do this first, so that a missing compiler is reported immediately.
         preloads.push((*cores, build_fake_cores_library(*cores, scratch.path())?));
     }
     let mut failures = Vec::new();
@@ -57,23 +63,22 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
         } else {
             format!("{cores} simulated cores")
         };
-        let dir = ScratchDir::new(Some(scratch.path()), "run")?;
-        let (steps, restored) = fill(&arguments, dir.path(), preload.as_deref(), &reported).await?;
-        failures.extend(
-            excessive_growth(&steps)
-                .into_iter()
-                .map(|what| format!("{reported}: {what}")),
-        );
-        let steps: Vec<Step> = steps.into_iter().take(1).chain(restored).collect();
-        failures.extend(
-            excessive_growth(&steps)
-                .into_iter()
-                .map(|what| format!("{reported}, restored: {what}")),
-        );
+        let (dir, preload) = (scratch.path(), preload.as_deref());
+        failures.extend(check(&arguments, &arguments.server, dir, preload, &reported).await?);
+        if let Some(binary) = &arguments.beside {
+            check(
+                &arguments,
+                binary,
+                dir,
+                preload,
+                &format!("second binary, {reported}"),
+            )
+            .await?;
+        }
     }
     anyhow::ensure!(
         failures.is_empty(),
-        "VIOLATED: these operations cost more than {GROWTH_MAX} times as much with {} configs as with {}:\n{}",
+        "VIOLATED: these costs are too high with {} configs, compared with {}:\n{}",
         arguments.configs,
         arguments.step,
         failures.join("\n")
@@ -81,55 +86,54 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     Ok(print_line("PASSED: no cost grows with the number of configs")?)
 }
 
-/// Fills the servers in steps. Returns the costs of the server under test after each step, and after
-/// restoring its backup.
-async fn fill(
+/// Fills a node, then restores its backup. Returns a description of each cost that exceeds its limit.
+async fn check(
     arguments: &GrowthArguments,
+    binary: &Path,
     dir: &Path,
     preload: Option<&Path>,
     reported: &str,
-) -> anyhow::Result<(Vec<Step>, Vec<Step>)> {
-    let binaries = [Some(&arguments.server), arguments.beside.as_ref()];
-    let mut servers = Vec::new();
-    for (number, binary) in binaries.into_iter().flatten().enumerate() {
-        let name = format!("{}, {reported}", if number == 0 { "judged" } else { "beside" });
-        servers.push(start(arguments, binary, dir, preload, name).await?);
-    }
+) -> anyhow::Result<Vec<String>> {
+    let run_dir = ScratchDir::new(Some(dir), "run")?;
+    let dir = run_dir.path();
+    let start_node = || start(arguments, binary, dir, preload, reported.to_owned());
+    let (mut server, child, scratch) = start_node().await?;
+    let step_count = MEASURED_STEPS.min(arguments.configs / arguments.step - 1);
+    server
+        .insert(arguments.configs - step_count * arguments.step)
+        .await?;
     let mut steps = Vec::new();
-    let step = arguments.step.clamp(1, arguments.configs.max(1));
-    for configs in (step..=arguments.configs).step_by(step as usize) {
-        for (number, (server, _child, _folder)) in servers.iter_mut().enumerate() {
-            let found = server.grow(configs).await?;
-            report(arguments, &found)?;
-            if number == 0 {
-                steps.push(found);
-            }
-        }
+    for _ in 0..step_count {
+        // Measuring inserts fills the reference node, so each step needs a new one.
+        let mut reference = start_node().await?;
+        let step = grow_and_compare([&mut server, &mut reference.0], arguments.step).await?;
+        report(arguments, &step)?;
+        steps.push(step);
     }
-    let (mut server, child, scratch) = servers.swap_remove(0);
     let (file, port) = (
         dir.join("backup"),
         server.plan.addresses[0].parse::<SocketAddr>()?.port(),
     );
-    command(&node(&arguments.server, port, &scratch, None)?, "backup", &file)?;
-    drop((child, scratch, servers));
+    command(&node(binary, port, &scratch, None)?, "backup", &file)?;
+    drop((child, scratch));
     let (scratch, port) = (
         ScratchDir::new(Some(dir), "restored")?,
         ports::free_port_pairs(1)?[0],
     );
-    let program = node(&arguments.server, port, &scratch, preload)?;
+    let program = node(binary, port, &scratch, preload)?;
     command(&program, "restore", &file)?;
     let address = SocketAddr::from(([127, 0, 0, 1], port));
     let child = start_and_wait(&program, &address.to_string()).await?;
     server.switch_server(format!("restored, {reported}"), address, child.pid());
-    // As for the last steps, the median of three measurements is used.
-    let mut restored = Vec::new();
-    for _ in 0..3 {
-        let step = server.measure().await?;
-        report(arguments, &step)?;
-        restored.push(step);
-    }
-    Ok((steps, restored))
+    let mut reference = start_node().await?;
+    reference.0.insert(arguments.step).await?;
+    let restored = compare_restored([&mut server, &mut reference.0]).await?;
+    report(arguments, &restored)?;
+    let after_restore = excessive_growth(&[restored])
+        .into_iter()
+        .map(|cost| format!("after a restore: {cost}"));
+    let failures = excessive_growth(&steps).into_iter().chain(after_restore);
+    Ok(failures.map(|cost| format!("{reported}: {cost}")).collect())
 }
 
 fn report(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {

@@ -23,7 +23,7 @@
 //! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
 //! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
-//!   ([`relay`]); [`growth`]: costs as the number of configs grows.
+//!   ([`relay`]); [`growth`]: costs as the number of configs grows;
 
 mod baseline_grpc;
 mod baseline_push;
@@ -55,6 +55,7 @@ pub mod procfs;
 pub mod relay;
 pub mod run;
 pub mod sessions;
+mod statistics;
 pub mod stored;
 pub mod tools;
 pub mod traffic;
