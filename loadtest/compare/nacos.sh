@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Starts the Java Nacos 2 that is unpacked in the folder `nacos` of the checkout: alone, on this port, with its data in the
-# working directory, and with the heap that its own script gives a member of a cluster. It keeps connections open, as
-# the other servers do.
+# Usage: nacos.sh PORT [DIRECTORY]
+# Starts a standalone Nacos 2 from DIRECTORY (default: `nacos` in the repository), with its data in the working directory.
+# The heap size is the one that the Nacos start script uses for a cluster member. Keep-alive is unlimited, as on the other servers.
 set -euo pipefail
-nacos=$(cd "$(dirname "$0")/../../nacos" && pwd)
+nacos=$(cd "${2:-$(dirname "$0")/../../nacos}" && pwd)
 cp -r "$nacos/conf" .
 exec java -Xms2g -Xmx2g -Xmn1g --add-opens=java.base/java.{lang,lang.reflect,util}=ALL-UNNAMED \
   -Dnacos.standalone=true -Dnacos.home="$PWD" -Duser.home="$PWD" -Dnacos.server.ip=127.0.0.1 \

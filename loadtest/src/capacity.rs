@@ -29,6 +29,12 @@ use crate::procfs::{self, Usage};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of clients that connect or send a request at the same time.
 const CONCURRENCY: usize = 16;
+/// Number of clients that listen or subscribe at full scale.
+pub(crate) const WATCHING_CLIENTS: usize = 18_000;
+/// Label of the memory per client.
+pub(crate) const KIB_PER_CLIENT: &str = "KiB per client";
+/// Label of the memory per listener or subscription.
+pub(crate) const BYTES_PER_WATCH: &str = "bytes per watch";
 
 /// A capacity test case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]

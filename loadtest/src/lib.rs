@@ -24,6 +24,7 @@
 //! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
 //!   ([`relay`]); [`growth`]: costs as the number of configs grows;
+//! - [`report`]: measures and writes the published benchmarks.
 
 mod baseline_grpc;
 mod baseline_push;
@@ -53,6 +54,7 @@ pub mod ports;
 pub mod process;
 pub mod procfs;
 pub mod relay;
+pub mod report;
 pub mod run;
 pub mod sessions;
 mod statistics;

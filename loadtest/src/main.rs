@@ -89,6 +89,8 @@ enum Command {
     Floor(FloorArguments),
     /// Start the servers described in a JSON file, measure them alternately, and print ratios.
     Compare(CompareArguments),
+    /// Measure rnacos, r-nacos and Nacos, and rewrite the tables of the benchmarks page and the READMEs.
+    Report(Box<loadtest::report::ReportOptions>),
 }
 
 #[derive(Debug, Args)]
@@ -311,6 +313,7 @@ fn main() -> anyhow::Result<()> {
                 };
                 baseline_server::serve(floor.port, &floor.dir, plan).await
             }
+            Command::Report(options) => Box::pin(loadtest::report::run(&options)).await,
             Command::Compare(compare) => Box::pin(run_compare(compare)).await,
         }
     })

@@ -146,6 +146,18 @@ impl RunningServer {
         self.children.iter().map(Child::pid).collect()
     }
 
+    /// Working directory of the node at this index.
+    pub(crate) fn directory(&self, index: usize) -> &Path {
+        &self.programs[index].directory
+    }
+
+    /// Sends a signal to all nodes.
+    pub(crate) fn signal(&mut self, signal: rustix::process::Signal) -> std::io::Result<()> {
+        self.children
+            .iter_mut()
+            .try_for_each(|child| child.signal(signal))
+    }
+
     /// Kills the node at this index.
     pub fn kill(&mut self, place: usize) -> anyhow::Result<()> {
         self.children[place].kill()?;

@@ -24,7 +24,7 @@ const REGISTRY_PERCENT: usize = 25;
 const WATCHES_PERCENT: usize = 20;
 const RESPONSE_CACHE_PERCENT: usize = 5;
 
-/// Memory used by a listening gRPC client, including its kernel socket (docs/reference/benchmarks.md).
+/// Memory used by a listening gRPC client, including its kernel socket (see `loadtest capacity`).
 const CONNECTION_BYTES: usize = 36 << 10;
 /// Memory used by an instance without metadata in a service of ten instances. Only for estimates: the registry tracks
 /// its actual size.

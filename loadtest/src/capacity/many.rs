@@ -9,8 +9,8 @@ use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CapacityPlan, Case, LabelledResults, REQUEST_TIMEOUT, bytes_per_item, for_each_client, listen, register,
-    send_request,
+    BYTES_PER_WATCH, CapacityPlan, Case, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT, WATCHING_CLIENTS,
+    bytes_per_item, for_each_client, listen, register, send_request,
 };
 use crate::grpc::{Sdk, parse_success};
 use crate::metrics::metric;
@@ -30,7 +30,7 @@ const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 /// it counts as per-client overhead.
 pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<LabelledResults> {
     let are_listeners = case == Case::Listeners;
-    let count = plan.scale_count(18_000);
+    let count = plan.scale_count(WATCHING_CLIENTS);
     let each = plan.each.unwrap_or(if are_listeners { 467 } else { 100 }).max(2);
     let watch = async |client: usize, sdk: &mut Sdk, numbers: Range<usize>| {
         let owner = if plan.own_names { client } else { 0 };
@@ -58,9 +58,9 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),
-        ("KiB a client", bytes_per_item(empty, connected, count) / 1_024.0),
+        (KIB_PER_CLIENT, bytes_per_item(empty, connected, count) / 1_024.0),
         (
-            "bytes a watch",
+            BYTES_PER_WATCH,
             bytes_per_item(connected, full, count * (each - 1)),
         ),
     ])

@@ -115,6 +115,7 @@ fn readme_figures_match_benchmarks() {
     let (_, figures) = readme.split_once("\n## Performance\n").expect("a section");
     let rows: Vec<_> = figures
         .lines()
+        .skip_while(|line| line.starts_with("<!--"))
         .take_while(|line| line.starts_with('|'))
         .skip(2)
         .collect();

@@ -24,7 +24,7 @@ const SHARDS: usize = 64;
 const GROUPS_PROBED_MAX: usize = 1_024;
 
 /// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
-/// (docs/reference/benchmarks.md).
+/// (measured with `loadtest footprint`).
 const CONFIG_OVERHEAD_BYTES: usize = 700;
 
 /// All applied configs and gray versions.

@@ -1,0 +1,139 @@
+//! Measures the application workload of [`crate::company`].
+
+use super::results::{Sample, SectionResults, Server};
+use super::servers::{Servers, Topology};
+use super::tables::with_separators;
+use super::{ReportOptions, progress};
+use crate::company::{self, Phase, WorkdayPlan, WorkdayResults};
+use crate::peers::RunningServer;
+
+pub(super) const STARTUP_TIME: &str = "startup: time until every list is correct";
+pub(super) const MEMORY: &str = "idle: memory";
+
+/// Nacos warms up with the number of applications divided by this.
+const WARM_UP_DIVISOR: usize = 5;
+
+pub(super) async fn measure(
+    options: &ReportOptions,
+    servers: &mut Servers,
+    topology: Topology,
+) -> anyhow::Result<SectionResults> {
+    let mut results = SectionResults::new(options.rounds, &describe_parameters(options, topology));
+    if servers.has(topology, Server::Nacos) {
+        let nacos = servers.activate_fresh(topology, Server::Nacos).await?;
+        run(options, nacos, options.applications.div_ceil(WARM_UP_DIVISOR)).await?;
+    }
+    let (sizes, mut skipped) = match topology {
+        Topology::SingleNode => (vec![options.applications], vec![]),
+        Topology::Cluster => (options.cluster_applications.clone(), vec![Server::RNacos]),
+    };
+    for size in sizes {
+        let table = format!("{} applications", with_separators(size as u64));
+        for (round, server) in servers.schedule(topology, options.rounds) {
+            if skipped.contains(&server) {
+                continue;
+            }
+            let outcome = run(options, servers.activate_fresh(topology, server).await?, size).await;
+            let Some(WorkdayResults { phases, .. }) = results.accept(server, round, &table, outcome) else {
+                continue;
+            };
+            for sample in phases.iter().flat_map(samples) {
+                results.record(&table, server, round, sample);
+            }
+            let total = |count: fn(&Phase) -> u64| phases.iter().map(count).sum();
+            results.note_count(server, round, "rejected requests", total(|phase| phase.refusals));
+            results.note_count(
+                server,
+                round,
+                "incomplete lists",
+                total(|phase| phase.short_lists),
+            );
+            if phases.iter().any(|phase| phase.right_after_s.is_none()) {
+                let note = format!(
+                    "still had stale lists at the timeout in round {}, and ran no more rounds",
+                    round + 1
+                );
+                results.note(server, note);
+                skipped.push(server);
+            }
+        }
+    }
+    Ok(results)
+}
+
+fn describe_parameters(options: &ReportOptions, topology: Topology) -> String {
+    let [phase, connect, change, loss] = [
+        options.phase_seconds,
+        options.connect_timeout,
+        options.change_timeout,
+        options.after_loss,
+    ]
+    .map(|duration| duration.as_secs_f64());
+    let limits = match topology {
+        Topology::SingleNode => {
+            format!("The timeout is {connect} s for startup, and {change} s after the last update.")
+        }
+        Topology::Cluster => {
+            format!("Node loss is measured until every list is correct, and for at least {loss} s.")
+        }
+    };
+    format!("The idle and update phases take {phase} s each. {limits}")
+}
+
+async fn run(
+    options: &ReportOptions,
+    server: &mut RunningServer,
+    applications: usize,
+) -> anyhow::Result<WorkdayResults> {
+    let plan = WorkdayPlan {
+        name: server.peer.name.clone(),
+        addresses: server.addresses.clone(),
+        pids: server.pids(),
+        applications,
+        phase: options.phase_seconds,
+        changes_per_second: 50.0,
+        after_loss: options.after_loss,
+        skipped: Vec::new(),
+        connect_timeout: options.connect_timeout,
+        change_timeout: options.change_timeout,
+    };
+    let measured = Box::pin(company::run(&plan, Some(|node| server.kill(node)))).await?;
+    progress(&measured);
+    Ok(measured)
+}
+
+/// Returns the figures of a phase. After a timeout they would cover only part of the work, so all count as timeouts.
+fn samples(phase: &Phase) -> Vec<Sample<'static>> {
+    let value = |value: f64| phase.right_after_s.map(|_| value);
+    let (cpu, pushed) = (value(phase.cpu_s), value(phase.pushed_lists as f64));
+    match phase.name {
+        company::ARRIVE => vec![
+            (STARTUP_TIME, "s", phase.right_after_s),
+            ("startup: CPU", "s", cpu),
+            ("startup: pushed lists", "", pushed),
+        ],
+        company::IDLE => vec![("idle: CPU", "s", cpu), (MEMORY, "MiB", value(phase.rss_mib))],
+        company::CHANGE => vec![
+            ("updates: CPU", "s", cpu),
+            (
+                "updates: push latency, p50",
+                "ms",
+                value(phase.delay_us.p50 as f64 / 1e3),
+            ),
+            (
+                "updates: push latency, p99",
+                "ms",
+                value(phase.delay_us.p99 as f64 / 1e3),
+            ),
+        ],
+        _ => vec![
+            (
+                "node loss: time until every list is correct",
+                "s",
+                phase.right_after_s,
+            ),
+            ("node loss: CPU", "s", cpu),
+            ("node loss: pushed lists", "", pushed),
+        ],
+    }
+}

@@ -1,0 +1,143 @@
+//! Measures the CPU time and rate of each operation.
+
+use std::time::Duration;
+
+use super::results::{SectionResults, Server};
+use super::servers::{Servers, Topology};
+use super::{ReportOptions, progress};
+use crate::peers::RunningServer;
+use crate::procfs::wait_until_idle;
+use crate::run::{Plan, Workload, run};
+use crate::statistics::is_steady;
+
+pub(super) const PUBLISH: &str = "publish over HTTP";
+pub(super) const READ: &str = "read over HTTP";
+pub(super) const REGISTER: &str = "register over HTTP";
+
+/// Registrations come last, because servers remove the empty services in the background long afterwards.
+const OPERATIONS: [(Workload, &str); 10] = [
+    (Workload::Write, PUBLISH),
+    (Workload::GrpcWrite, "publish over gRPC"),
+    (Workload::Read, READ),
+    (Workload::GrpcRead, "read over gRPC"),
+    (Workload::Beat, "heartbeat over HTTP"),
+    (Workload::GrpcBeat, "health check over gRPC"),
+    (Workload::Query, "list instances over HTTP"),
+    (Workload::GrpcQuery, "list instances over gRPC"),
+    (Workload::Register, REGISTER),
+    (Workload::GrpcRegister, "register over gRPC"),
+];
+
+/// Duration of one rate sample during the warm-up of Nacos.
+const WARM_UP_SAMPLE: Duration = Duration::from_secs(2);
+
+/// Maximum wait for the background work of a measurement, before the next one begins.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) async fn measure(
+    options: &ReportOptions,
+    servers: &mut Servers,
+    topology: Topology,
+) -> anyhow::Result<SectionResults> {
+    let parameters = format!("Each measurement takes {} s.", options.seconds.as_secs_f64());
+    let mut results = SectionResults::new(options.rounds, &parameters);
+    let is_measured = |(work, _): &(Workload, &str)| {
+        topology == Topology::SingleNode || *work == Workload::Write || work.is_register()
+    };
+    for (work, label) in OPERATIONS.into_iter().filter(is_measured) {
+        if servers.has(topology, Server::Nacos) {
+            let nacos = servers.activate(topology, Server::Nacos).await?;
+            if !warm_up(nacos, work, options.warm_up_max).await {
+                let limit = options.warm_up_max.as_secs_f64();
+                results.note(
+                    Server::Nacos,
+                    format!("did not reach a steady rate within {limit} s ({label})"),
+                );
+            }
+        }
+        for (round, server) in servers.schedule(topology, options.rounds) {
+            let running = servers.activate(topology, server).await?;
+            let outcome = run(plan(running, work, options.seconds, round)).await;
+            let outcome = outcome.and_then(|measured| {
+                anyhow::ensure!(
+                    measured.operations > 0,
+                    "no request succeeded: {:?}",
+                    measured.errors
+                );
+                Ok(measured)
+            });
+            let Some(measured) = results.accept(server, round, label, outcome) else {
+                continue;
+            };
+            progress(measured.summary_line());
+            results.note_count(
+                server,
+                round,
+                &format!("failed requests ({label})"),
+                measured.errors.total(),
+            );
+            results.record(
+                "CPU per operation",
+                server,
+                round,
+                (label, "µs", measured.server_cpu_us_per_op),
+            );
+            results.record(
+                "Operations per second",
+                server,
+                round,
+                (label, "", Some(measured.per_second)),
+            );
+            if work.is_write() || work.is_register() {
+                wait_until_idle(&running.pids(), CLEANUP_TIMEOUT).await?;
+            }
+        }
+    }
+    Ok(results)
+}
+
+/// Runs a workload until its rate is steady. Returns false if that needs more than `limit` of load.
+async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> bool {
+    let mut rates = Vec::new();
+    for sample in 0..limit.div_duration_f64(WARM_UP_SAMPLE).ceil() as u64 {
+        let plan = Plan {
+            // Each sample first creates its keys, which is slow on Nacos.
+            keys: 100,
+            seed: u64::from(u32::MAX) - sample,
+            warm_up: Duration::ZERO,
+            ..plan(server, work, WARM_UP_SAMPLE, 0)
+        };
+        match run(plan).await {
+            Ok(measured) => rates.push(measured.per_second),
+            Err(error) => progress(format!("warm-up failed: {error:#}")),
+        }
+        if is_steady(&rates) {
+            break;
+        }
+    }
+    progress(format!(
+        "{} warm-up, {}: {rates:.0?} per second",
+        server.peer.name,
+        work.name()
+    ));
+    is_steady(&rates)
+}
+
+pub(super) fn plan(server: &RunningServer, work: Workload, duration: Duration, round: usize) -> Plan {
+    Plan {
+        name: server.peer.name.clone(),
+        addresses: server.addresses.clone(),
+        work,
+        connections: 32,
+        duration,
+        warm_up: duration / 5,
+        size: 1_024,
+        keys: 1_000,
+        rate: None,
+        check: server.peer.check,
+        // Each measurement has its own keys, so that no publish repeats the stored content.
+        seed: (round * OPERATIONS.len()) as u64 + work as u64,
+        pids: server.pids(),
+        sync_metric: server.peer.sync_metric.clone(),
+    }
+}

@@ -1,0 +1,232 @@
+//! The raw results of a report, and their JSON file.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::{fmt, fs, io};
+
+use anyhow::Context as _;
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+
+use super::environment::Environment;
+use crate::statistics::Summary;
+
+/// The latest results of each section.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Results {
+    pub(super) sections: BTreeMap<Section, SectionResults>,
+}
+
+/// A part of the report. Sections run in this order, because the first one warms up Nacos.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Section {
+    Operations,
+    Applications,
+    Push,
+    Memory,
+    ClusterOperations,
+    ClusterApplications,
+}
+
+/// A compared server, in column order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Server {
+    #[value(skip)]
+    Rnacos,
+    #[value(skip)]
+    Baseline,
+    RNacos,
+    Nacos,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct SectionResults {
+    pub(super) environment: Environment,
+    /// Sentences that state the sizes and durations of the run.
+    pub(super) caption: String,
+    pub(super) rows: Vec<Row>,
+    /// Errors and caveats, each as a sentence without its subject. A note on rnacos fails the report.
+    pub(super) notes: Vec<(Server, String)>,
+    pub(super) ratios: Vec<Ratio>,
+}
+
+/// All samples of one metric.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Row {
+    pub(super) table: String,
+    pub(super) label: String,
+    pub(super) unit: String,
+    /// The value of each server in each round; `None` for a timeout.
+    pub(super) samples: BTreeMap<Server, BTreeMap<usize, Option<f64>>>,
+}
+
+/// The values of rnacos divided by those of another server in the same rounds.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Ratio {
+    pub(super) table: String,
+    pub(super) label: String,
+    pub(super) against: Server,
+    pub(super) min: f64,
+    pub(super) median: f64,
+    pub(super) max: f64,
+}
+
+/// A label, a unit, and a value or `None` for a timeout.
+pub(super) type Sample<'a> = (&'a str, &'a str, Option<f64>);
+
+impl Results {
+    /// Reads the file. A missing file has no results.
+    pub(super) fn load(path: &Path) -> anyhow::Result<Self> {
+        let bytes = match fs::read(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
+            read => read.with_context(|| format!("failed to read {}", path.display()))?,
+        };
+        serde_json::from_slice(&bytes).with_context(|| format!("failed to parse {}", path.display()))
+    }
+
+    /// Replaces the file atomically, so that an interrupted run keeps its finished sections.
+    pub(super) fn save(&self, path: &Path) -> anyhow::Result<()> {
+        let (temporary, json) = (path.with_extension("tmp"), serde_json::to_vec_pretty(self)?);
+        path.parent()
+            .map_or(Ok(()), fs::create_dir_all)
+            .and_then(|()| fs::write(&temporary, json))
+            .and_then(|()| fs::rename(&temporary, path))
+            .with_context(|| format!("failed to write {}", path.display()))
+    }
+
+    /// Fails if rnacos had an error in any section.
+    pub(super) fn check_no_failures(&self) -> anyhow::Result<()> {
+        for (section, measured) in &self.sections {
+            if let Some((_, note)) = measured
+                .notes
+                .iter()
+                .find(|(server, _)| *server == Server::Rnacos)
+            {
+                anyhow::bail!("rnacos {note}; fix the cause, and run again with --sections {section}");
+            }
+        }
+        Ok(())
+    }
+}
+
+impl SectionResults {
+    pub(super) fn new(rounds: usize, parameters: &str) -> Self {
+        Self {
+            caption: format!("{parameters} Rounds: {rounds}."),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn record(
+        &mut self,
+        table: &str,
+        server: Server,
+        round: usize,
+        (label, unit, value): Sample<'_>,
+    ) {
+        let existing = self
+            .rows
+            .iter()
+            .position(|row| row.table == table && row.label == label);
+        let index = existing.unwrap_or_else(|| {
+            self.rows.push(Row {
+                table: table.to_owned(),
+                label: label.to_owned(),
+                unit: unit.to_owned(),
+                samples: BTreeMap::new(),
+            });
+            self.rows.len() - 1
+        });
+        self.rows[index]
+            .samples
+            .entry(server)
+            .or_default()
+            .insert(round, value);
+    }
+
+    pub(super) fn note(&mut self, server: Server, text: String) {
+        super::progress(format!("{server} {text}"));
+        self.notes.push((server, text));
+    }
+
+    /// Adds a note unless `count` is zero.
+    pub(super) fn note_count(&mut self, server: Server, round: usize, what: &str, count: u64) {
+        if count > 0 {
+            self.note(server, format!("had {what} in round {}: {count}", round + 1));
+        }
+    }
+
+    /// Turns an error into a note, so that one failed measurement does not discard all others.
+    pub(super) fn accept<T>(
+        &mut self,
+        server: Server,
+        round: usize,
+        what: &str,
+        outcome: anyhow::Result<T>,
+    ) -> Option<T> {
+        if let Err(error) = &outcome {
+            super::progress(format!("{server}: {error:#}"));
+            self.note(server, format!("did not complete round {} ({what})", round + 1));
+        }
+        outcome.ok()
+    }
+
+    pub(super) fn compute_ratios(&self) -> Vec<Ratio> {
+        let of_row = |row: &Row| [Server::Baseline, Server::RNacos].map(|against| row.ratio(against));
+        self.rows.iter().flat_map(of_row).flatten().collect()
+    }
+}
+
+impl Row {
+    /// Summarizes a server's rounds. A timeout counts as infinite, so that it cannot improve the median.
+    pub(super) fn summary(&self, server: Server) -> Option<Summary> {
+        Summary::of(
+            self.samples
+                .get(&server)?
+                .values()
+                .map(|value| value.unwrap_or(f64::INFINITY)),
+        )
+    }
+
+    fn ratio(&self, against: Server) -> Option<Ratio> {
+        let (ours, theirs) = (self.samples.get(&Server::Rnacos)?, self.samples.get(&against)?);
+        let ratios = ours
+            .iter()
+            .filter_map(|(round, value)| Some((*value)? / (*theirs.get(round)?)?));
+        let Summary { min, median, max, .. } = Summary::of(ratios.filter(|ratio| ratio.is_finite()))?;
+        Some(Ratio {
+            table: self.table.clone(),
+            label: self.label.clone(),
+            against,
+            min,
+            median,
+            max,
+        })
+    }
+}
+
+impl Server {
+    /// The servers that the pages show.
+    pub(super) const PUBLISHED: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
+    pub(super) const ALL: [Self; 4] = [Self::Rnacos, Self::Baseline, Self::RNacos, Self::Nacos];
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Rnacos => "rnacos",
+            Self::Baseline => "baseline",
+            Self::RNacos => "r-nacos",
+            Self::Nacos => "Nacos",
+        })
+    }
+}
+
+/// The name on the command line, which is also the marker on the page.
+impl fmt::Display for Section {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+    }
+}

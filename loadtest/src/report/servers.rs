@@ -1,0 +1,178 @@
+//! Starts the compared servers from the files in `loadtest/compare`.
+//!
+//! Nacos starts once, so that it keeps its JIT-compiled code. It is suspended while other servers are measured.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use rustix::process::Signal;
+use tokio::time::timeout;
+
+use super::ReportOptions;
+use super::results::Server;
+use crate::compare::Comparison;
+use crate::http::{Connection, write_request};
+use crate::peers::{Peer, RunningServer};
+use crate::process::ScratchDir;
+use crate::procfs::wait_until_idle;
+use crate::run::REQUEST_TIMEOUT;
+use crate::statistics::alternating_order;
+
+/// Maximum time for a server to finish the background work of its startup or of an earlier measurement.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Topology {
+    SingleNode,
+    Cluster,
+}
+
+pub(super) struct Servers {
+    peers: BTreeMap<(Topology, Server), Peer>,
+    running: BTreeMap<Server, (RunningServer, ScratchDir)>,
+    nacos_version: Option<String>,
+}
+
+impl Servers {
+    /// Checks that all servers exist, without starting any.
+    pub(super) fn new(options: &ReportOptions) -> anyhow::Result<Self> {
+        let mut peers = BTreeMap::new();
+        for (server, name, path, flag) in [
+            (Server::Rnacos, "rnacos", Some(&options.server), "--server"),
+            (
+                Server::Baseline,
+                "rnacos",
+                options.baseline.as_ref(),
+                "--baseline",
+            ),
+            (
+                Server::RNacos,
+                "r-nacos",
+                Some(&options.r_nacos),
+                "--r-nacos or --without r-nacos",
+            ),
+            (
+                Server::Nacos,
+                "Nacos",
+                Some(&options.nacos),
+                "--nacos or --without nacos",
+            ),
+        ] {
+            let Some(path) = path.filter(|_| !options.without.contains(&server)) else {
+                continue;
+            };
+            let path = path
+                .canonicalize()
+                .with_context(|| format!("failed to find {}; specify {flag}", path.display()))?;
+            peers.insert(
+                (Topology::SingleNode, server),
+                load_peer("with-nacos.json", name, server, &path)?,
+            );
+            if server != Server::Nacos {
+                let peer = load_peer("three-nodes.json", &format!("{name}, three nodes"), server, &path)?;
+                peers.insert((Topology::Cluster, server), peer);
+            }
+        }
+        Ok(Self {
+            peers,
+            running: BTreeMap::new(),
+            nacos_version: None,
+        })
+    }
+
+    pub(super) fn has(&self, topology: Topology, server: Server) -> bool {
+        self.peers.contains_key(&(topology, server))
+    }
+
+    /// Returns each round with each server, in the order of measurement.
+    pub(super) fn schedule(&self, topology: Topology, rounds: usize) -> Vec<(usize, Server)> {
+        let of_round =
+            |round| alternating_order(Server::ALL.len(), round).map(move |index| (round, Server::ALL[index]));
+        (0..rounds)
+            .flat_map(of_round)
+            .filter(|(_, server)| self.has(topology, *server))
+            .collect()
+    }
+
+    /// Starts or resumes a server. Call [`Self::stop_native`] before changing the topology.
+    pub(super) async fn activate(
+        &mut self,
+        topology: Topology,
+        server: Server,
+    ) -> anyhow::Result<&mut RunningServer> {
+        if let Some((nacos, _)) = self.running.get_mut(&Server::Nacos) {
+            nacos.signal(if server == Server::Nacos {
+                Signal::CONT
+            } else {
+                Signal::STOP
+            })?;
+        }
+        let (running, _) = match self.running.entry(server) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let scratch = ScratchDir::new(None, "loadtest-report")?;
+                let started = RunningServer::start(&self.peers[&(topology, server)], scratch.path()).await;
+                let running = started.with_context(|| format!("failed to start {server}"))?;
+                if server == Server::Nacos {
+                    self.nacos_version = query_version(&running.addresses[0]).await;
+                }
+                entry.insert((running, scratch))
+            }
+        };
+        running.check_alive()?;
+        Ok(running)
+    }
+
+    /// Like [`Self::activate`], but restarts a native server without data, and waits until the server is idle.
+    pub(super) async fn activate_fresh(
+        &mut self,
+        topology: Topology,
+        server: Server,
+    ) -> anyhow::Result<&mut RunningServer> {
+        self.stop_native();
+        let running = self.activate(topology, server).await?;
+        wait_until_idle(&running.pids(), IDLE_TIMEOUT).await?;
+        Ok(running)
+    }
+
+    /// Kills all servers except Nacos, and deletes their data.
+    pub(super) fn stop_native(&mut self) {
+        self.running.retain(|server, _| *server == Server::Nacos);
+    }
+
+    pub(super) fn nacos_version(&self) -> Option<(Server, String)> {
+        Some((Server::Nacos, self.nacos_version.clone()?))
+    }
+}
+
+/// Reads a server's description from a comparison file, and replaces its installation path.
+fn load_peer(file: &str, name: &str, server: Server, path: &Path) -> anyhow::Result<Peer> {
+    let mut comparison = Comparison::load(&Path::new("loadtest/compare").join(file))
+        .context("run this command in the root of the repository")?;
+    comparison.retain_peers(&[name.to_owned()])?;
+    let mut peer = comparison.peers.swap_remove(0);
+    peer.name = server.to_string();
+    for node in &mut peer.nodes {
+        let path = path.to_string_lossy().into_owned();
+        match server {
+            Server::Nacos => node.command.push(path),
+            _ => node.command[0] = path,
+        }
+    }
+    Ok(peer)
+}
+
+async fn query_version(address: &str) -> Option<String> {
+    let mut connection = Connection::open(address.parse().ok()?).await.ok()?;
+    let mut request = Vec::new();
+    write_request(&mut request, "GET", address, "/nacos/v1/console/server/state");
+    let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
+        .await
+        .ok()?
+        .ok()?;
+    let state: serde_json::Value = serde_json::from_slice(response.body).ok()?;
+    state["version"].as_str().map(str::to_owned)
+}
