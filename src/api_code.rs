@@ -39,7 +39,7 @@ pub struct CodedError {
 }
 
 /// HTTP status of an error for which no Nacos response was recorded.
-pub fn status(error: &Error) -> u16 {
+pub fn http_status(error: &Error) -> u16 {
     match error {
         Error::Missing { .. }
         | Error::Unreadable { .. }
@@ -61,7 +61,7 @@ pub fn status(error: &Error) -> u16 {
 }
 
 /// The error in the form of API v1.
-pub fn v1(error: &Error) -> TextError {
+pub fn to_v1_error(error: &Error) -> TextError {
     let text = match error {
         Error::Missing { name, kind } => {
             let kind = if kind.is_empty() { "String" } else { kind };
@@ -70,13 +70,13 @@ pub fn v1(error: &Error) -> TextError {
             );
             return TextError {
                 status: 500,
-                text: with_caused_prefix(&escape(&text)),
+                text: with_caused_prefix(&escape_html(&text)),
             };
         }
         Error::NoNamespace { .. } => {
             return TextError {
                 status: 500,
-                text: with_caused_prefix(&escape(&text_of(error))),
+                text: with_caused_prefix(&escape_html(&error_message(error))),
             };
         }
         // The only message that is not wrapped, because the Java server performs this check before any other.
@@ -93,36 +93,36 @@ pub fn v1(error: &Error) -> TextError {
                  java.lang.NumberFormatException: For input string: \"{text}\";caused: For input string: \"{text}\""
             )
         }
-        other => text_of(other),
+        other => error_message(other),
     };
     TextError {
-        status: status(error),
+        status: http_status(error),
         text: with_caused_prefix(&text),
     }
 }
 
 /// The error in the form of the naming API v1, whose messages are not wrapped.
-pub fn v1_naming(error: &Error) -> TextError {
+pub fn to_v1_naming_error(error: &Error) -> TextError {
     let text = match error {
         Error::Missing { name, kind: "" } => format!("Param '{name}' is required."),
         Error::Missing { name, .. } => format!("Parameter '{name}' is missing"),
         // The web framework of the Java server converts these parameters before any handler is called.
         Error::Unreadable { .. } => {
-            let text = v1(error);
+            let text = to_v1_error(error);
             return TextError { status: 500, ..text };
         }
-        Error::Illegal(_) => return v1(error),
-        other => text_of(other),
+        Error::Illegal(_) => return to_v1_error(error),
+        other => error_message(other),
     };
     let status = match error {
         Error::Missing { .. } => 400,
-        other => status(other),
+        other => http_status(other),
     };
     TextError { status, text }
 }
 
 /// The error in the form of API v2. [`Error::Illegal`] has the same form as in v1.
-pub fn v2(error: &Error) -> CodedError {
+pub fn to_v2_error(error: &Error) -> CodedError {
     let (code, message) = match error {
         Error::Missing { .. } => (10_000, "parameter missing"),
         // The web framework of the Java server fails to convert these parameters, which results in a server error.
@@ -146,13 +146,13 @@ pub fn v2(error: &Error) -> CodedError {
         }
     };
     let data = match error {
-        Error::Missing { name, kind } => missing(name, kind),
-        other => text_of(other),
+        Error::Missing { name, kind } => missing_parameter_message(name, kind),
+        other => error_message(other),
     };
     CodedError {
         status: match error {
             Error::Unreadable { .. } => 500,
-            other => status(other),
+            other => http_status(other),
         },
         code,
         message,
@@ -161,21 +161,21 @@ pub fn v2(error: &Error) -> CodedError {
 }
 
 /// The error in the form of API v3.
-pub fn v3(error: &Error) -> CodedError {
-    let in_v2 = v2(error);
+pub fn to_v3_error(error: &Error) -> CodedError {
+    let in_v2 = to_v2_error(error);
     match error {
         // API v3 reports more missing parameters as form fields than v2 does.
         Error::Missing {
             name: name @ ("serviceName" | "entry" | "value"),
             ..
         } => CodedError {
-            data: field(name, "String"),
+            data: missing_field_message(name, "String"),
             ..in_v2
         },
         Error::NamespaceTaken { id } => CodedError {
             code: 22_002,
             message: "namespace already exist",
-            data: format!("namespaceId [{}] already exist.", quoted(id)),
+            data: format!("namespaceId [{}] already exist.", truncate_input(id)),
             ..in_v2
         },
         _ => in_v2,
@@ -184,25 +184,25 @@ pub fn v3(error: &Error) -> CodedError {
 
 /// The message for a missing parameter. It differs between fields of self-validating forms, fields of other forms, and
 /// method parameters.
-fn missing(name: &str, kind: &str) -> String {
+fn missing_parameter_message(name: &str, kind: &str) -> String {
     match (name, kind) {
         ("namespaceId" | "namespaceName" | "type" | "nodes", "") => {
             format!("required parameter '{name}' is missing")
         }
-        ("port" | "checkPort", "") => field(name, "Integer"),
-        ("healthy" | "useInstancePort4Check", "") => field(name, "Boolean"),
-        (_, "") => field(name, "String"),
+        ("port" | "checkPort", "") => missing_field_message(name, "Integer"),
+        ("healthy" | "useInstancePort4Check", "") => missing_field_message(name, "Boolean"),
+        (_, "") => missing_field_message(name, "String"),
         _ => format!("Required request parameter '{name}' for method parameter type {kind} is not present"),
     }
 }
 
-fn field(name: &str, kind: &str) -> String {
+fn missing_field_message(name: &str, kind: &str) -> String {
     format!("Required parameter '{name}' type {kind} is not present")
 }
 
 /// Code and short message for a rejected naming request, as recorded from Nacos 3.0.3.
-fn naming_code(refusal: NamingRejection) -> (i32, &'static str) {
-    match refusal {
+fn naming_code(rejection: NamingRejection) -> (i32, &'static str) {
+    match rejection {
         // Also recorded from Nacos 2.5.1.
         NamingRejection::Weight => (21_001, "weight error"),
         NamingRejection::Instance => (21_004, "instance error"),
@@ -211,15 +211,15 @@ fn naming_code(refusal: NamingRejection) -> (i32, &'static str) {
         NamingRejection::NoService => (21_008, "service not exist"),
         NamingRejection::ServiceNotEmpty => (21_009, "service delete failure"),
         // As recorded from Nacos, although 21011 is defined for this case.
-        NamingRejection::Checked | NamingRejection::WrongKind | NamingRejection::Other => {
+        NamingRejection::HealthCheckEnabled | NamingRejection::WrongKind | NamingRejection::Other => {
             (30_000, "server error")
         }
     }
 }
 
 /// HTTP status, code and short message for a rejected AI registry request.
-fn ai_code(refusal: AiRejection) -> (u16, i32, &'static str) {
-    match refusal {
+fn ai_code(rejection: AiRejection) -> (u16, i32, &'static str) {
+    match rejection {
         AiRejection::NoServer => (404, 50_000, "MCP server not found"),
         AiRejection::NoServerVersion => (404, 50_001, "MCP server version not found"),
         AiRejection::ServerVersionExists => (409, 50_002, "MCP server version has existed"),
@@ -245,7 +245,7 @@ pub struct GrpcError {
 
 /// The error in the form of the gRPC API. If the request definitely had no effect, a retry is safe, and the error is
 /// thrown. If it may have had an effect, the error is a regular response, so that no client retries automatically.
-pub fn grpc(error: &Error) -> GrpcError {
+pub fn to_grpc_error(error: &Error) -> GrpcError {
     let (code, throws) = match error {
         Error::Missing { .. }
         | Error::Unreadable { .. }
@@ -274,7 +274,7 @@ pub fn grpc(error: &Error) -> GrpcError {
             )
         }
         Error::Missing { name, .. } => format!("Param check invalid:Param '{name}' is required."),
-        other => text_of(other),
+        other => error_message(other),
     };
     GrpcError {
         code,
@@ -284,7 +284,7 @@ pub fn grpc(error: &Error) -> GrpcError {
 }
 
 /// The error's own message, for APIs that prescribe none.
-pub fn text_of(error: &Error) -> String {
+pub fn error_message(error: &Error) -> String {
     match truncate_with_length(&error.to_string(), TEXT_CHARS_MAX) {
         Cow::Borrowed(whole) => whole.to_owned(),
         Cow::Owned(beginning) => beginning,
@@ -292,7 +292,7 @@ pub fn text_of(error: &Error) -> String {
 }
 
 /// Truncates client input for use in a response. A truncated string is followed by its original length.
-pub fn quoted(text: &str) -> Cow<'_, str> {
+pub fn truncate_input(text: &str) -> Cow<'_, str> {
     truncate_with_length(text, QUOTED_CHARS_MAX)
 }
 
@@ -311,7 +311,7 @@ fn with_caused_prefix(text: &str) -> String {
 }
 
 /// Escapes like Spring's HtmlUtils, which the Java server applies to some of its messages.
-pub fn escape(text: &str) -> String {
+pub fn escape_html(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len() + 16);
     for c in text.chars() {
         match c {
@@ -332,7 +332,7 @@ mod tests {
 
     #[test]
     fn messages_match_recorded_nacos_responses() {
-        let missing = v1(&Error::missing_parameter("dataId"));
+        let missing = to_v1_error(&Error::missing_parameter("dataId"));
         let text = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         assert_eq!(
             missing,
@@ -341,13 +341,13 @@ mod tests {
                 text: text.to_owned()
             }
         );
-        let cas = v1(&Error::CasMismatch);
+        let cas = to_v1_error(&Error::CasMismatch);
         assert_eq!(
             cas.text,
             "caused: Cas publish fail, server md5 may have changed.;"
         );
         assert_eq!(cas.status, 500);
-        let taken = v2(&Error::NamespaceTaken { id: "a".to_owned() });
+        let taken = to_v2_error(&Error::NamespaceTaken { id: "a".to_owned() });
         assert_eq!(
             (taken.status, taken.code, taken.message),
             (400, 22_000, "illegal namespace")
@@ -365,13 +365,13 @@ mod tests {
             NamingRejection::ServiceExists,
             "specified service g@@s already exists!",
         );
-        let coded = v2(&exists);
+        let coded = to_v2_error(&exists);
         assert_eq!(
             (coded.status, coded.code, coded.message),
             (400, 21_007, "service already exist")
         );
         assert_eq!(coded.data, "specified service g@@s already exists!");
-        let text = v1_naming(&refused(NamingRejection::NoService, "service g@@s not found!"));
+        let text = to_v1_naming_error(&refused(NamingRejection::NoService, "service g@@s not found!"));
         assert_eq!(
             (text.status, text.text.as_str()),
             (400, "service g@@s not found!")
@@ -393,11 +393,11 @@ mod tests {
             },
         ] {
             for text in [
-                v1(&error).text,
-                v1_naming(&error).text,
-                v2(&error).data,
-                grpc(&error).message,
-                text_of(&error),
+                to_v1_error(&error).text,
+                to_v1_naming_error(&error).text,
+                to_v2_error(&error).data,
+                to_grpc_error(&error).message,
+                error_message(&error),
             ] {
                 assert!(text.len() < 6_000, "{} bytes", text.len());
                 assert!(
@@ -406,9 +406,9 @@ mod tests {
                 );
             }
         }
-        assert_eq!(quoted("short"), "short");
+        assert_eq!(truncate_input("short"), "short");
         assert_eq!(
-            text_of(&Error::Invalid("a".repeat(TEXT_CHARS_MAX))).len(),
+            error_message(&Error::Invalid("a".repeat(TEXT_CHARS_MAX))).len(),
             TEXT_CHARS_MAX
         );
     }
@@ -417,11 +417,11 @@ mod tests {
     #[test]
     fn retry_safe_statuses_are_for_definite_errors_only() {
         let text = || "x".to_owned();
-        assert_eq!(v1(&Error::Indeterminate(text())).status, 504);
-        assert_eq!(v2(&Error::Indeterminate(text())).status, 504);
+        assert_eq!(to_v1_error(&Error::Indeterminate(text())).status, 504);
+        assert_eq!(to_v2_error(&Error::Indeterminate(text())).status, 504);
         for error in [Error::Unavailable(text()), Error::Overloaded(text())] {
             assert!(error.is_retryable());
-            assert_eq!(status(&error), 503);
+            assert_eq!(http_status(&error), 503);
         }
         assert!(!Error::Indeterminate(text()).is_retryable());
     }

@@ -35,14 +35,14 @@ const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct DnsPort {
     address: SocketAddr,
     zone: Zone,
-    counters: Arc<metrics::Dns>,
+    counters: Arc<metrics::DnsMetrics>,
 }
 
 /// State shared by the tasks of the DNS port.
 #[derive(Debug)]
 struct DnsResponder {
     zone: Zone,
-    counters: Arc<metrics::Dns>,
+    counters: Arc<metrics::DnsMetrics>,
     services: Arc<Services>,
 }
 
@@ -51,7 +51,7 @@ impl DnsPort {
     ///
     /// # Errors
     /// The port is in use, or binding it is not permitted.
-    pub(crate) async fn check(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
+    pub(crate) async fn check_bindable(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
         drop(bind(settings.address).await?);
         let own = settings.address.ip();
         let known = Host::parse(address::split_host_port(node_address).0).filter(|_| own.is_unspecified());
@@ -67,7 +67,7 @@ impl DnsPort {
     }
 
     /// Counters of the port.
-    pub(crate) fn counters(&self) -> Arc<metrics::Dns> {
+    pub(crate) fn counters(&self) -> Arc<metrics::DnsMetrics> {
         Arc::clone(&self.counters)
     }
 
@@ -79,7 +79,7 @@ impl DnsPort {
             counters,
         } = self;
         let (services, tasks) = (Arc::clone(services), stopping.clone());
-        stopping.spawn_while_running(async move {
+        stopping.spawn_until_shutdown(async move {
             while services
                 .cluster
                 .readiness
@@ -89,7 +89,7 @@ impl DnsPort {
             {}
             let failures = FailureLog::new("opening the DNS port");
             let (socket, listener) = loop {
-                match failures.check(bind(address).await) {
+                match failures.record_result(bind(address).await) {
                     Some(sockets) => break sockets,
                     None => sleep(BIND_RETRY_INTERVAL).await,
                 }
@@ -99,8 +99,8 @@ impl DnsPort {
                 counters,
                 services,
             });
-            tasks.spawn_while_running(udp::serve(socket, Arc::clone(&answerer)));
-            tasks.spawn_while_running(tcp::serve(listener, answerer, tasks.clone()));
+            tasks.spawn_until_shutdown(udp::serve(socket, Arc::clone(&answerer)));
+            tasks.spawn_until_shutdown(tcp::serve(listener, answerer, tasks.clone()));
         });
     }
 }
@@ -117,12 +117,12 @@ impl DnsResponder {
     fn build_response(
         &self,
         message: &[u8],
-        asker: IpAddr,
+        requester: IpAddr,
         transport: Transport<'_>,
         scratch: &mut ResponseBuffers,
     ) -> DnsOutcome {
         let dns = self.services.naming.dns.as_ref();
         let look_up = |name: &str| dns.map_or(Lookup::Unavailable, |dns| dns.look_up(name));
-        self.zone.answer(message, asker, transport, scratch, look_up)
+        self.zone.answer(message, requester, transport, scratch, look_up)
     }
 }

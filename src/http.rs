@@ -38,10 +38,10 @@ mod console;
 mod namespace;
 mod naming;
 
-pub use server::{HttpAcceptor, Port, Startup, serve};
+pub use server::{HttpAcceptor, Port, StartupState, serve};
 
 /// Counters for all routes.
-pub fn counters() -> engine::metrics::Http {
+pub fn counters() -> engine::metrics::HttpMetrics {
     let routes = table::ROUTES.iter();
-    engine::metrics::Http::new(routes.map(|route| (route.verb.as_str(), route.path)))
+    engine::metrics::HttpMetrics::new(routes.map(|route| (route.method.as_str(), route.path)))
 }

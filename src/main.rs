@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
-use engine::settings::{Loaded, Settings};
+use engine::settings::{LoadedSettings, Settings};
 use engine::telemetry;
 use rnacos::server::Server;
 
@@ -42,12 +42,12 @@ fn main() -> ExitCode {
             });
             dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
-        StartupAction::End(code) => code,
+        StartupAction::Exit(code) => code,
     }
 }
 
-fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCode {
-    let Loaded {
+fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCode {
+    let LoadedSettings {
         settings, warnings, ..
     } = loaded;
     // Dropped at the end of `main`, which writes the log lines still in the queue.

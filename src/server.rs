@@ -51,7 +51,7 @@ pub struct Server {
     /// Highest feature level that this node allows.
     feature_level: u32,
     is_repair_due: watch::Receiver<bool>,
-    old_copy: watch::Receiver<Option<Boot>>,
+    stale_data_dir: watch::Receiver<Option<Boot>>,
     removed: watch::Receiver<Option<Removal>>,
     /// Shutdown signal for client connections, which are closed first.
     clients: Shutdown,
@@ -104,7 +104,7 @@ impl Server {
         let observers = ports.serve_probes_during(observers).await?;
         let server = connections.connect(&observers.discovery);
 
-        let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
+        let core = build_consensus_parts(opened, state, &connections, &observers, &tuning, &node);
         let (handle, writer) = start_consensus(core, &connections, &reader, &node)?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
@@ -123,7 +123,7 @@ impl Server {
         let services = start::wiring::build_services(&foundation, company);
         let gateway = serve_grpc(&services, &foundation, listener, server, &network);
         let is_repair_due = ports
-            .serve_probes_during(start::wiring::start(&services, &foundation, committed))
+            .serve_probes_during(start::wiring::start_service_tasks(&services, &foundation, committed))
             .await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
         tasks::local_commands::store_address(&settings, &ports).await;
@@ -139,7 +139,7 @@ impl Server {
             verifier: reader.verifier().clone(),
             reader: Arc::downgrade(&reader),
             is_repair_due,
-            old_copy: connections.peers.watch_stale_data_dir(),
+            stale_data_dir: connections.peers.watch_stale_data_dir(),
             removed,
             clients,
             node,
@@ -214,7 +214,7 @@ impl Server {
     /// Completes when members have seen a later boot (process start) of this data directory, which means that this
     /// process runs on a stale copy of it. Returns that boot number, for [`Server::become_suspect`].
     pub async fn is_old_copy(&self) -> Boot {
-        let mut seen = self.old_copy.clone();
+        let mut seen = self.stale_data_dir.clone();
         match seen.wait_for(Option::is_some).await.map(|seen| *seen) {
             Ok(Some(boot)) => boot,
             _ => std::future::pending().await,
@@ -338,7 +338,7 @@ fn start_consensus(
     let (core, handle, inbox) = Node::start(parts)?;
     let (writer, peers) = (core.log_metrics(), &connections.peers);
     peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
-    drop(node.spawn(engine::urgent::run_urgent(Box::pin(core.run()))));
+    drop(node.spawn(engine::urgent::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))
 }
 
@@ -364,7 +364,7 @@ fn serve_grpc(
     gateway
 }
 
-fn core_parts(
+fn build_consensus_parts(
     opened: OpenedStorage,
     state: State,
     connections: &PeerConnections,

@@ -20,10 +20,10 @@ pub fn measure_peak_memory<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = ALLOCATED_BYTES.get();
     let outer = PEAK_BYTES.replace(before);
     let result = work();
-    let most = PEAK_BYTES.get();
+    let max = PEAK_BYTES.get();
     // Propagate this peak to any enclosing measurement.
-    PEAK_BYTES.set(most.max(outer));
-    (result, most.saturating_sub(before).unsigned_abs())
+    PEAK_BYTES.set(max.max(outer));
+    (result, max.saturating_sub(before).unsigned_abs())
 }
 
 /// Runs `work` and panics if its peak memory usage exceeds `bytes_max`.

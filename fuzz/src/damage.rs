@@ -19,7 +19,7 @@ pub enum Damage {
         sector: usize,
     },
     /// The file is truncated.
-    Cut {
+    Truncate {
         /// Length of the file after truncation.
         length: usize,
     },
@@ -38,7 +38,7 @@ impl Damage {
             2 => Damage::Zero {
                 sector: input.number_below(length.div_ceil(SECTOR_BYTES)),
             },
-            _ => Damage::Cut {
+            _ => Damage::Truncate {
                 length: input.number_below(length),
             },
         })
@@ -57,7 +57,7 @@ impl Damage {
                 let end = (start + SECTOR_BYTES).min(bytes.len());
                 bytes[start..end].fill(0);
             }
-            Damage::Cut { length } => bytes.truncate(length),
+            Damage::Truncate { length } => bytes.truncate(length),
         }
     }
 }

@@ -155,7 +155,7 @@ fn arbitrary_body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Bod
         }),
         13..=15 => Body::Snapshot(arbitrary_snapshot_chunk(input, near)),
         16 => Body::SnapshotReply(snapshot_reply(input, near)),
-        17 => Body::Forward((0..input.number_below(4)).map(|_| proposal(input)).collect()),
+        17 => Body::Forward((0..input.number_below(4)).map(|_| arbitrary_proposal(input)).collect()),
         18 => Body::ForwardReply(
             (0..input.number_below(4))
                 .map(|_| arbitrary_proposal_outcome(input, near))
@@ -179,15 +179,15 @@ fn arbitrary_heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat
         term: Term(round / 4 % 4),
         index: commit,
     };
-    let held = (round % 4 == 3).then(|| AcknowledgedEntry {
+    let last_acknowledged = (round % 4 == 3).then(|| AcknowledgedEntry {
         incarnation: incarnation(1),
         entry,
     });
     Heartbeat {
         commit,
         round,
-        held,
-        everywhere: commit,
+        last_acknowledged,
+        min_match_index: commit,
     }
 }
 
@@ -197,7 +197,7 @@ fn snapshot_reply(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotReply 
     SnapshotReply {
         last,
         next_offset,
-        asked: (next_offset % 2 == 1).then_some(next_offset / 2),
+        chunk_offset: (next_offset % 2 == 1).then_some(next_offset / 2),
         installed: input.read_bool().then(|| Index(arbitrary_index(input, near))),
     }
 }
@@ -258,7 +258,7 @@ fn arbitrary_entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
     };
     let (kind, payload) = match (odd >> 3) & 7 {
         0 => (EntryKind::Noop, Bytes::new()),
-        1 => (EntryKind::Configuration, configuration(input).encode()),
+        1 => (EntryKind::Configuration, arbitrary_membership(input).encode()),
         2 => (
             EntryKind::Configuration,
             Bytes::copy_from_slice(input.length_prefixed_bytes()),
@@ -273,7 +273,7 @@ fn arbitrary_entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
     } else {
         before.checksum
     };
-    let mut entry = Entry::seal(id, kind, payload, previous);
+    let mut entry = Entry::with_checksum(id, kind, payload, previous);
     if odd == 0xfd {
         entry.checksum = Checksum(input.u32());
     }
@@ -281,7 +281,7 @@ fn arbitrary_entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
 }
 
 /// Generates a valid membership: one to four members, some of them voters, sometimes a joint configuration.
-pub fn configuration(input: &mut Input<'_>) -> Configuration {
+pub fn arbitrary_membership(input: &mut Input<'_>) -> Configuration {
     let bits = input.u16();
     let chosen = |shift: u16| (1..=4u64).filter(move |id| bits >> (shift + *id as u16 - 1) & 1 == 1);
     let mut configuration = membership(chosen(0));
@@ -312,7 +312,7 @@ fn append_reply(input: &mut Input<'_>, near: &ReceiverState) -> AppendReply {
             matched: Index(arbitrary_index(input, near)),
         },
         2 => AppendReply::Rejected {
-            asked: Index(arbitrary_index(input, near)),
+            previous_index: Index(arbitrary_index(input, near)),
             hint: arbitrary_entry_id(input, near),
         },
         _ => AppendReply::NoSpace,
@@ -324,7 +324,7 @@ fn arbitrary_snapshot_chunk(input: &mut Input<'_>, near: &ReceiverState) -> Snap
     let checksum = near
         .log_position_at(last.index.0)
         .map_or(Checksum(7), |point| point.checksum);
-    let mut configuration = configuration(input);
+    let mut configuration = arbitrary_membership(input);
     match input.u8() {
         0xff => configuration
             .members
@@ -367,7 +367,7 @@ fn arbitrary_snapshot_chunk(input: &mut Input<'_>, near: &ReceiverState) -> Snap
     }
 }
 
-fn proposal(input: &mut Input<'_>) -> Proposal {
+fn arbitrary_proposal(input: &mut Input<'_>) -> Proposal {
     Proposal {
         id: ProposalId(input.number()),
         payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
@@ -419,6 +419,6 @@ fn arbitrary_read_index_body(input: &mut Input<'_>, near: &ReceiverState) -> Bod
         } else {
             Err(arbitrary_rejection(input))
         },
-        asker: Boot(near.boot.saturating_sub(u64::from(input.one_in(4)))),
+        requester_boot: Boot(near.boot.saturating_sub(u64::from(input.one_in(4)))),
     })
 }

@@ -35,59 +35,59 @@ impl SplitMix64 {
 }
 
 /// Applies a few changes to `seed`. Some of them copy parts of `other`.
-pub fn mutate(dice: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
+pub fn mutate(rng: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
     let mut bytes = seed.to_vec();
-    for _ in 0..1 + dice.next_below(6) {
-        apply_random_mutation(dice, &mut bytes, other);
+    for _ in 0..1 + rng.next_below(6) {
+        apply_random_mutation(rng, &mut bytes, other);
     }
     bytes.truncate(INPUT_BYTES_MAX);
     bytes
 }
 
-fn apply_random_mutation(dice: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
+fn apply_random_mutation(rng: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
     /// Likely boundary values.
     const BOUNDARY_VALUES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
-    let place = dice.next_below(bytes.len() + 1);
-    match dice.next_below(8) {
+    let place = rng.next_below(bytes.len() + 1);
+    match rng.next_below(8) {
         0 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte ^= 1 << dice.next_below(8);
+                *byte ^= 1 << rng.next_below(8);
             }
         }
         1 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = BOUNDARY_VALUES[dice.next_below(BOUNDARY_VALUES.len())];
+                *byte = BOUNDARY_VALUES[rng.next_below(BOUNDARY_VALUES.len())];
             }
         }
         2 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = dice.next_u64() as u8;
+                *byte = rng.next_u64() as u8;
             }
         }
         3 => {
-            let length = 1 + dice.next_below(8);
-            let piece = dice.bytes(length);
+            let length = 1 + rng.next_below(8);
+            let piece = rng.bytes(length);
             bytes.splice(place..place, piece);
         }
         4 => {
-            let end = (place + 1 + dice.next_below(16)).min(bytes.len());
+            let end = (place + 1 + rng.next_below(16)).min(bytes.len());
             bytes.drain(place.min(end)..end);
         }
         5 => {
             // Copies a part of the input to another position.
-            let end = (place + 1 + dice.next_below(64)).min(bytes.len());
+            let end = (place + 1 + rng.next_below(64)).min(bytes.len());
             let piece = bytes[place.min(end)..end].to_vec();
-            let target = dice.next_below(bytes.len() + 1);
+            let target = rng.next_below(bytes.len() + 1);
             bytes.splice(target..target, piece);
         }
         6 if !other.is_empty() => {
-            let start = dice.next_below(other.len());
-            let end = (start + 1 + dice.next_below(128)).min(other.len());
+            let start = rng.next_below(other.len());
+            let end = (start + 1 + rng.next_below(128)).min(other.len());
             bytes.splice(place..place, other[start..end].iter().copied());
         }
         6 | 7 => {
-            let length = 1 + dice.next_below(32);
-            let piece = dice.bytes(length);
+            let length = 1 + rng.next_below(32);
+            let piece = rng.bytes(length);
             bytes.truncate(place);
             bytes.extend(piece);
         }

@@ -49,10 +49,10 @@ pub fn run(target: &Target) {
     let seed = env_number("FUZZ_SEED").unwrap_or(1);
     let rounds = env_number("FUZZ_ROUNDS").unwrap_or(target.rounds);
     for round in 0..rounds {
-        let mut dice = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
-        let (_, first) = &inputs[dice.next_below(inputs.len())];
-        let (_, other) = &inputs[dice.next_below(inputs.len())];
-        let data = mutate(&mut dice, first, other);
+        let mut rng = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
+        let (_, first) = &inputs[rng.next_below(inputs.len())];
+        let (_, other) = &inputs[rng.next_below(inputs.len())];
+        let data = mutate(&mut rng, first, other);
         check_and_report_panic(target, &format!("FUZZ_SEED={seed} round {round}"), &data);
     }
 }

@@ -22,11 +22,11 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("announcement");
     let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
-    let mut answers = 0;
+    let mut responses = 0;
     for (place, writer) in cluster.addresses().into_iter().enumerate() {
         let form = format!("dataId=t00{}&group=foo&content=contentTest{place}", place + 1);
         let published = Client::new(writer, HEAL_TIMEOUT).post(CONFIGS_PATH, &form).await;
-        if published != reply(200, "true") {
+        if published != expected_reply(200, "true") {
             report.add_violation(format!(
                 "publish on node {} returned {published:?}, expected true",
                 place + 1
@@ -35,11 +35,11 @@ pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool
         }
         for (reader_place, reader) in cluster.addresses().into_iter().enumerate() {
             let target = format!("{CONFIGS_PATH}?dataId=t00{}&group=foo", place + 1);
-            let expected = reply(200, &format!("contentTest{place}"));
+            let expected = expected_reply(200, &format!("contentTest{place}"));
             let found =
                 poll_until_expected_reply(Client::new(reader, PROPAGATION_TIMEOUT), &target, &expected).await;
             if found == expected {
-                answers += 1;
+                responses += 1;
             } else {
                 let (writer, reader) = (place + 1, reader_place + 1);
                 report.add_violation(format!(
@@ -48,8 +48,8 @@ pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool
             }
         }
     }
-    report.add_measurement("correct reads, out of 9", answers);
-    report.require(answers > 0, || "no read returned the correct content".to_owned());
+    report.add_measurement("correct reads, out of 9", responses);
+    report.require(responses > 0, || "no read returned the correct content".to_owned());
     Ok(report)
 }
 
@@ -102,7 +102,7 @@ fn use_example_data_dir(spec: &mut NodeSpec) {
     spec.extra.push(("RNACOS_CONFIG_DB_DIR".to_owned(), name));
 }
 
-fn reply(status: u16, body: &str) -> Outcome<Reply> {
+fn expected_reply(status: u16, body: &str) -> Outcome<Reply> {
     Outcome::Done(Reply {
         status,
         body: body.to_owned(),

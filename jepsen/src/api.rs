@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::http::{Connection, encode, write_form, write_request};
+use loadtest::http::{Connection, encode_form, write_form, write_request};
 use loadtest::run::CONFIGS_PATH;
 use md5::{Digest as _, Md5};
 use tokio::time::timeout;
@@ -45,8 +45,8 @@ impl<T> Outcome<T> {
     pub fn map<U>(self, with: impl FnOnce(T) -> U) -> Outcome<U> {
         match self {
             Self::Done(value) => Outcome::Done(with(value)),
-            Self::Refused(why) => Outcome::Refused(why),
-            Self::Unknown(why) => Outcome::Unknown(why),
+            Self::Refused(reason) => Outcome::Refused(reason),
+            Self::Unknown(reason) => Outcome::Unknown(reason),
         }
     }
 }
@@ -64,7 +64,7 @@ pub struct Reply {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RaftStatus {
     /// True if the node reports that it is the leader.
-    pub leads: bool,
+    pub is_leader: bool,
     /// Current term.
     pub term: u64,
     /// Index of the node's last log entry.
@@ -79,7 +79,7 @@ pub struct RaftStatus {
 #[derive(Debug)]
 pub struct Client {
     address: SocketAddr,
-    patience: Duration,
+    timeout: Duration,
     connection: Option<Connection>,
     /// Number of connections opened so far.
     connections: u64,
@@ -89,10 +89,10 @@ pub struct Client {
 impl Client {
     /// Creates a client with the given request timeout, which includes the time to connect.
     #[must_use]
-    pub fn new(address: SocketAddr, patience: Duration) -> Self {
+    pub fn new(address: SocketAddr, timeout: Duration) -> Self {
         Self {
             address,
-            patience,
+            timeout,
             connection: None,
             connections: 0,
             request: Vec::new(),
@@ -101,7 +101,7 @@ impl Client {
 
     /// Connects now, so that a later request does not have to.
     pub async fn connect(&mut self) -> anyhow::Result<()> {
-        let opened = timeout(self.patience, Connection::open(self.address))
+        let opened = timeout(self.timeout, Connection::open(self.address))
             .await
             .context("connection timed out")?;
         self.connection = Some(opened?);
@@ -111,14 +111,14 @@ impl Client {
 
     /// Publishes a config.
     pub async fn publish(&mut self, key: &str, content: &str) -> Outcome<()> {
-        let form = encode(&[("dataId", key), ("group", GROUP), ("content", content)]);
+        let form = encode_form(&[("dataId", key), ("group", GROUP), ("content", content)]);
         classify_write_response(self.post(CONFIGS_PATH, &form).await)
     }
 
     /// Publishes a config if its current MD5 matches that of `expected`. Returns whether it matched.
     pub async fn compare_and_set(&mut self, key: &str, expected: &str, content: &str) -> Outcome<bool> {
         let md5 = md5_hex(expected);
-        let form = encode(&[
+        let form = encode_form(&[
             ("dataId", key),
             ("group", GROUP),
             ("content", content),
@@ -137,13 +137,13 @@ impl Client {
 
     /// Removes a config. This also succeeds if the config does not exist.
     pub async fn remove(&mut self, key: &str) -> Outcome<()> {
-        let query = encode(&[("dataId", key), ("group", GROUP)]);
+        let query = encode_form(&[("dataId", key), ("group", GROUP)]);
         classify_write_response(self.call("DELETE", &format!("{CONFIGS_PATH}?{query}")).await)
     }
 
     /// Reads a config; `None` if it does not exist.
     pub async fn get(&mut self, key: &str, linearizable: bool) -> Outcome<Option<String>> {
-        let mut query = encode(&[("dataId", key), ("group", GROUP)]);
+        let mut query = encode_form(&[("dataId", key), ("group", GROUP)]);
         if linearizable {
             query.push_str("&consistency=linearizable");
         }
@@ -151,8 +151,8 @@ impl Client {
             Outcome::Done(Reply { status: 200, body }) => Outcome::Done(Some(body)),
             Outcome::Done(Reply { status: 404, body: _ }) => Outcome::Done(None),
             Outcome::Done(reply) => Outcome::Refused(format!("{} {}", reply.status, reply.body)),
-            Outcome::Refused(why) => Outcome::Refused(why),
-            Outcome::Unknown(why) => Outcome::Unknown(why),
+            Outcome::Refused(reason) => Outcome::Refused(reason),
+            Outcome::Unknown(reason) => Outcome::Unknown(reason),
         }
     }
 
@@ -165,7 +165,7 @@ impl Client {
             ("pageNo", "1"),
             ("pageSize", "1"),
         ];
-        let target = format!("/nacos/v1/cs/history?{}", encode(&pairs));
+        let target = format!("/nacos/v1/cs/history?{}", encode_form(&pairs));
         match self.call("GET", &target).await {
             Outcome::Done(Reply { status: 200, body }) => {
                 let page: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
@@ -175,14 +175,14 @@ impl Client {
                 }
             }
             Outcome::Done(reply) => Outcome::Unknown(format!("{} {}", reply.status, reply.body)),
-            Outcome::Refused(why) => Outcome::Refused(why),
-            Outcome::Unknown(why) => Outcome::Unknown(why),
+            Outcome::Refused(reason) => Outcome::Refused(reason),
+            Outcome::Unknown(reason) => Outcome::Unknown(reason),
         }
     }
 
     /// Sends a long poll (`/configs/listener`) for these configs and their cached contents. Returns the keys of the
     /// changed configs. The server holds the poll for at most `hold`; the client's timeout must be longer.
-    pub async fn poll(
+    pub async fn long_poll(
         &mut self,
         has: impl Iterator<Item = (&str, Option<&str>)>,
         hold: Duration,
@@ -192,7 +192,7 @@ impl Client {
             let md5 = content.map(md5_hex).unwrap_or_default();
             listening.extend([key, WORD_SEPARATOR, GROUP, WORD_SEPARATOR, &md5, LINE_SEPARATOR]);
         }
-        let form = encode(&[("Listening-Configs", &listening)]);
+        let form = encode_form(&[("Listening-Configs", &listening)]);
         let mut request = std::mem::take(&mut self.request);
         request.clear();
         // The server responds half a second before the timeout in this header.
@@ -208,8 +208,8 @@ impl Client {
         match self.exchange(request).await {
             Outcome::Done(Reply { status: 200, body }) => Outcome::Done(parse_changed_keys(&body)),
             Outcome::Done(reply) => Outcome::Refused(format!("{} {}", reply.status, reply.body)),
-            Outcome::Refused(why) => Outcome::Refused(why),
-            Outcome::Unknown(why) => Outcome::Unknown(why),
+            Outcome::Refused(reason) => Outcome::Refused(reason),
+            Outcome::Unknown(reason) => Outcome::Unknown(reason),
         }
     }
 
@@ -222,7 +222,7 @@ impl Client {
     /// Returns the Raft status of the node.
     pub async fn raft_status(&mut self) -> anyhow::Result<RaftStatus> {
         match self.call("GET", "/nacos/v1/raft/metrics").await {
-            Outcome::Done(Reply { status: 200, body }) => raft_status(&body),
+            Outcome::Done(Reply { status: 200, body }) => parse_raft_status(&body),
             other => anyhow::bail!("raft metrics: {other:?}"),
         }
     }
@@ -266,7 +266,7 @@ impl Client {
 
     async fn exchange(&mut self, request: Vec<u8>) -> Outcome<Reply> {
         self.request = request;
-        let deadline = tokio::time::Instant::now() + self.patience;
+        let deadline = tokio::time::Instant::now() + self.timeout;
         if self
             .connection
             .as_ref()
@@ -285,9 +285,9 @@ impl Client {
             return Outcome::Refused("not connected".to_owned());
         };
         match tokio::time::timeout_at(deadline, connection.exchange(&self.request)).await {
-            Ok(Ok(answer)) => Outcome::Done(Reply {
-                status: answer.status,
-                body: answer.text(),
+            Ok(Ok(response)) => Outcome::Done(Reply {
+                status: response.status,
+                body: response.text(),
             }),
             Ok(Err(error)) => {
                 self.connection = None;
@@ -299,7 +299,7 @@ impl Client {
             }
             Err(_) => {
                 self.connection = None;
-                Outcome::Unknown(format!("no response within {} ms", self.patience.as_millis()))
+                Outcome::Unknown(format!("no response within {} ms", self.timeout.as_millis()))
             }
         }
     }
@@ -323,17 +323,17 @@ pub(crate) fn classify_write_response(outcome: Outcome<Reply>) -> Outcome<()> {
             body,
         }) => Outcome::Refused(body),
         Outcome::Done(Reply { status, body }) => Outcome::Unknown(format!("{status} {body}")),
-        Outcome::Refused(why) => Outcome::Refused(why),
-        Outcome::Unknown(why) => Outcome::Unknown(why),
+        Outcome::Refused(reason) => Outcome::Refused(reason),
+        Outcome::Unknown(reason) => Outcome::Unknown(reason),
     }
 }
 
-fn raft_status(body: &str) -> anyhow::Result<RaftStatus> {
+fn parse_raft_status(body: &str) -> anyhow::Result<RaftStatus> {
     let json: serde_json::Value =
         serde_json::from_str(body).with_context(|| format!("raft metrics: {body}"))?;
     let number = |name: &str| json.get(name).and_then(serde_json::Value::as_u64);
     Ok(RaftStatus {
-        leads: json.get("state").and_then(serde_json::Value::as_str) == Some("Leader"),
+        is_leader: json.get("state").and_then(serde_json::Value::as_str) == Some("Leader"),
         term: number("current_term").context("raft metrics are missing current_term")?,
         last_log_index: number("last_log_index").context("raft metrics are missing last_log_index")?,
         last_applied: number("last_applied").context("raft metrics are missing last_applied")?,
@@ -389,11 +389,11 @@ mod tests {
     #[test]
     fn raft_status_parses_leader_state_and_null_leader() {
         let text = r#"{"id":1,"state":"Leader","current_term":3,"last_log_index":9,"last_applied":8,"current_leader":1}"#;
-        let status = raft_status(text).expect("complete");
+        let status = parse_raft_status(text).expect("complete");
         assert_eq!(
             status,
             RaftStatus {
-                leads: true,
+                is_leader: true,
                 term: 3,
                 last_log_index: 9,
                 last_applied: 8,
@@ -401,8 +401,8 @@ mod tests {
             }
         );
         let text = r#"{"id":1,"state":"Follower","current_term":3,"last_log_index":9,"last_applied":8,"current_leader":null}"#;
-        assert_eq!(raft_status(text).expect("complete").leader, None);
-        assert!(raft_status("{}").is_err());
+        assert_eq!(parse_raft_status(text).expect("complete").leader, None);
+        assert!(parse_raft_status("{}").is_err());
     }
 
     #[test]

@@ -18,7 +18,7 @@ use crate::ledger::{Ledger, Writers};
 use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};
-use clients::{Clients, Registers, content, data_id};
+use clients::{Clients, Registers, encode_value, data_id};
 use disks::Disks;
 use evaluation::ActivityCounts;
 use faults::FaultGroup;
@@ -86,9 +86,9 @@ pub struct ChaosTimeouts {
     /// otherwise a listener that missed the notification would find the change with its next poll.
     pub listeners: Duration,
     /// Maximum time from SIGTERM until the process exits.
-    pub terminates: Duration,
+    pub shutdown: Duration,
     /// Maximum extra run time if too few operations or faults have occurred.
-    pub prolonged: Duration,
+    pub max_extension: Duration,
 }
 
 impl Default for ChaosTimeouts {
@@ -97,8 +97,8 @@ impl Default for ChaosTimeouts {
             start: START_TIMEOUT,
             heal: HEAL_TIMEOUT,
             listeners: Duration::from_secs(25),
-            terminates: Duration::from_secs(20),
-            prolonged: Duration::from_secs(60),
+            shutdown: Duration::from_secs(20),
+            max_extension: Duration::from_secs(60),
         }
     }
 }
@@ -112,8 +112,8 @@ impl ChaosTimeouts {
             start: usual.start * timeout,
             heal: usual.heal * timeout,
             listeners: usual.listeners,
-            terminates: usual.terminates * timeout,
-            prolonged: usual.prolonged * timeout,
+            shutdown: usual.shutdown * timeout,
+            max_extension: usual.max_extension * timeout,
         }
     }
 }
@@ -142,13 +142,13 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     );
     let listeners = Listeners::start(CLIENTS + 1, &addresses, plan.seed, &registers, &history);
     let end = Instant::now() + plan.duration;
-    let latest = end + plan.limits.prolonged;
+    let latest = end + plan.limits.max_extension;
     let mut ground = FaultTargets {
         cluster: &mut cluster,
         network: &mut network,
         disks: &mut disks,
         history: &history,
-        terminates: plan.limits.terminates,
+        shutdown_timeout: plan.limits.shutdown,
     };
     let raged = nemesis.inject_faults(&mut ground, end, latest).await;
     let healed = Instant::now();
@@ -232,15 +232,15 @@ fn create_disks(
             (disks, wanted)
         }
         Err(error) => {
-            let why = format!("{error:#}");
+            let reason = format!("{error:#}");
             if plan.faults.is_some() {
                 report.mark_inconclusive(format!(
-                    "failed to mount a disk image (requires root and loop devices): {why}"
+                    "failed to mount a disk image (requires root and loop devices): {reason}"
                 ));
             }
             report.add_measurement(
                 "disks",
-                format!("none: power cut and disk full faults are unavailable: {why}"),
+                format!("none: power cut and disk full faults are unavailable: {reason}"),
             );
             let possible = wanted.into_iter().filter(|group| !group.needs_disks());
             (Disks::default(), possible.collect())
@@ -248,7 +248,7 @@ fn create_disks(
     }
 }
 
-/// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
+/// Like [`Cluster::bootstrap`], but registers each process with the network as soon as it starts, since a joining node
 /// connects to its peers immediately.
 pub(crate) async fn form_cluster(
     specs: Vec<NodeSpec>,
@@ -306,11 +306,11 @@ async fn write_final_values(
         let node = key as usize % count;
         let deadline = Instant::now() + limits.heal;
         for action in [Action::Read, Action::Write(last_value(key))] {
-            if let Err(why) =
+            if let Err(reason) =
                 retry_until_success(&mut of_node[node], node, key, action, history, deadline).await
             {
                 report.add_violation(format!(
-                    "after healing, register {key}: {action:?} on node {} failed: {why}",
+                    "after healing, register {key}: {action:?} on node {} failed: {reason}",
                     node + 1
                 ));
             }
@@ -320,7 +320,7 @@ async fn write_final_values(
     for (place, client) in of_node.iter_mut().enumerate() {
         let deadline = Instant::now() + limits.heal;
         for key in 0..registers.used_count() {
-            let expected = Outcome::Done(Some(content(last_value(key))));
+            let expected = Outcome::Done(Some(encode_value(last_value(key))));
             let mut found = client.get(&data_id(key), false).await;
             while found != expected && Instant::now() < deadline {
                 sleep(POLL_INTERVAL).await;
@@ -348,20 +348,20 @@ async fn retry_until_success(
 ) -> Result<(), String> {
     loop {
         let invoked = history.now();
-        let (answer, why) = match action {
+        let (answer, reason) = match action {
             Action::Read => match client.get(&data_id(key), true).await {
                 Outcome::Done(found) => {
                     let value = found.map_or(history::ABSENT, |found| {
-                        clients::value(&found).unwrap_or(u32::MAX)
+                        clients::decode_value(&found).unwrap_or(u32::MAX)
                     });
                     (OperationResult::Value(value), String::new())
                 }
-                Outcome::Refused(why) | Outcome::Unknown(why) => (OperationResult::Unknown, why),
+                Outcome::Refused(reason) | Outcome::Unknown(reason) => (OperationResult::Unknown, reason),
             },
-            _ => match client.publish(&data_id(key), &content(last_value(key))).await {
+            _ => match client.publish(&data_id(key), &encode_value(last_value(key))).await {
                 Outcome::Done(()) => (OperationResult::Applied, String::new()),
-                Outcome::Refused(why) => (OperationResult::Refused, why),
-                Outcome::Unknown(why) => (OperationResult::Unknown, why),
+                Outcome::Refused(reason) => (OperationResult::Refused, reason),
+                Outcome::Unknown(reason) => (OperationResult::Unknown, reason),
             },
         };
         history.record_operation(Operation {
@@ -377,7 +377,7 @@ async fn retry_until_success(
             return Ok(());
         }
         if Instant::now() > deadline {
-            return Err(why);
+            return Err(reason);
         }
         sleep(POLL_INTERVAL).await;
     }

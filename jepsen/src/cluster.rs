@@ -43,7 +43,7 @@ impl Cluster {
     }
 
     /// Starts the nodes for the first time, each after the previous one accepts writes.
-    pub async fn form(specs: Vec<NodeSpec>) -> anyhow::Result<Self> {
+    pub async fn bootstrap(specs: Vec<NodeSpec>) -> anyhow::Result<Self> {
         let mut cluster = Self {
             nodes: specs.into_iter().map(Node::new).collect(),
         };
@@ -57,7 +57,7 @@ impl Cluster {
 
     /// Starts a cluster of `count` nodes on loopback, with data directories under `directory`.
     pub async fn start_on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
-        Self::form(Self::specs(server, count, directory)?).await
+        Self::bootstrap(Self::specs(server, count, directory)?).await
     }
 
     /// HTTP addresses.
@@ -87,7 +87,7 @@ impl Cluster {
             .enumerate()
             .filter_map(|(place, status)| Some((status.as_ref()?, place)));
         leads
-            .filter(|(status, _)| status.leads)
+            .filter(|(status, _)| status.is_leader)
             .max_by_key(|(status, _)| status.term)
             .map(|(_, place)| place)
     }
@@ -177,7 +177,7 @@ mod tests {
 
     fn status(leader: Option<u64>, last_log_index: u64, last_applied: u64) -> Option<RaftStatus> {
         Some(RaftStatus {
-            leads: false,
+            is_leader: false,
             term: 1,
             last_log_index,
             last_applied,

@@ -21,7 +21,7 @@ use crate::cluster::Cluster;
 use crate::strace;
 use crate::verdict::{Report, log_progress};
 use case::{Case, Fault};
-use sample::{Sample, SampleKind};
+use sample::{SampleDataDirs, SampleKind};
 use trial::CaseRunner;
 
 /// Time within which a node must serve, exit, or recover.
@@ -79,7 +79,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let (mut tried, mut happened) = (0, 0);
     for case in &cases {
         let bench = benches
-            .get_mut(&case.shape)
+            .get_mut(&case.sample_kind)
             .context("no sample data directory for this case")?;
         let case_begun = Instant::now();
         let seen = bench
@@ -91,7 +91,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
             Err(wrong) => {
                 let again = format!(
                     "jepsen folder --seed {} --on {} --only '{case}'",
-                    plan.seed, case.shape
+                    plan.seed, case.sample_kind
                 );
                 report.add_violation(format!("{case}: {wrong}\n    reproduce with: {again}"));
                 if report.violations().len() <= KEPT_FAILURES_MAX {
@@ -108,7 +108,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
             "{tried} of {}: {case}: {outcome} ({took} ms)",
             cases.len()
         ));
-        *outcomes.entry(format!("{}, {outcome}", case.shape)).or_default() += 1;
+        *outcomes.entry(format!("{}, {outcome}", case.sample_kind)).or_default() += 1;
         if plan
             .seconds
             .is_some_and(|seconds| started.elapsed().as_secs() >= seconds)
@@ -146,7 +146,7 @@ async fn write_samples(
     }
     drop(taken);
     let write = |(shape, specs)| {
-        let bench = async move { CaseRunner::new(Sample::write(specs, shape).await?, timeout).await };
+        let bench = async move { CaseRunner::new(SampleDataDirs::write(specs, shape).await?, timeout).await };
         (shape, tokio::spawn(bench))
     };
     let tasks: Vec<_> = all.into_iter().map(write).collect();
@@ -188,13 +188,13 @@ async fn select_cases(
         if can_trace {
             faults.extend(bench.startup_syscall_faults().await?);
         }
-        cases.extend(faults.into_iter().map(|fault| Case { shape: *shape, fault }));
+        cases.extend(faults.into_iter().map(|fault| Case { sample_kind: *shape, fault }));
     }
     if !plan.only.is_empty() {
         cases.retain(|case| {
             plan.only
                 .iter()
-                .any(|pattern| case::matches(pattern, &case.to_string()))
+                .any(|pattern| case::matches_glob(pattern, &case.to_string()))
         });
     }
     Ok(case::interleave(cases, plan.seed))

@@ -79,8 +79,8 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let template = Template::create(server, &scratch.path().join("template")).await?;
     for condition in select_conditions(plan, seed) {
         let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
-        let dice = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
-        let result = Box::pin(trial::run(&template, &directory, plan, condition, dice))
+        let rng = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
+        let result = Box::pin(trial::run(&template, &directory, plan, condition, rng))
             .await
             .with_context(|| format!("{condition} with seed {seed}"))?;
         let summary = format!(
@@ -105,8 +105,8 @@ fn select_conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
         true => Condition::value_variants().to_vec(),
         false => plan.only.clone(),
     };
-    let mut dice = SeededRng::new(seed);
-    conditions.sort_by_cached_key(|_| dice.next_u64());
+    let mut rng = SeededRng::new(seed);
+    conditions.sort_by_cached_key(|_| rng.next_u64());
     conditions.truncate(plan.count.unwrap_or(usize::MAX));
     conditions
 }

@@ -22,12 +22,12 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 /// Writes and syncs a small file repeatedly, until this is dropped.
 #[derive(Debug)]
 pub struct DiskProbe {
-    shared: Arc<Shared>,
+    shared: Arc<ProbeState>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct ProbeState {
     stop: AtomicBool,
     samples: Mutex<Samples>,
 }
@@ -36,10 +36,10 @@ struct Shared {
 struct Samples {
     finished: Vec<(Instant, Duration)>,
     /// When the sync in progress began.
-    begun: Option<Instant>,
+    in_flight_since: Option<Instant>,
 }
 
-impl Shared {
+impl ProbeState {
     fn samples(&self) -> std::sync::MutexGuard<'_, Samples> {
         self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -51,7 +51,7 @@ impl DiskProbe {
         let file = File::create(directory.join("disk-probe"))?;
         file.write_all_at(&BLOCK, 0)?;
         file.sync_all()?;
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(ProbeState::default());
         let of_thread = Arc::clone(&shared);
         let thread = std::thread::spawn(move || probe(&file, &of_thread));
         Ok(Self {
@@ -68,10 +68,10 @@ impl DiskProbe {
             .finished
             .iter()
             .filter(|(started, taken)| *started <= to && *started + *taken >= from);
-        let under_way = samples.begun.map(|started| started.elapsed());
+        let in_flight = samples.in_flight_since.map(|started| started.elapsed());
         finished
             .map(|(_, taken)| *taken)
-            .chain(under_way)
+            .chain(in_flight)
             .max()
             .unwrap_or_default()
     }
@@ -89,13 +89,13 @@ impl DiskProbe {
     }
 }
 
-fn probe(file: &File, shared: &Shared) {
+fn probe(file: &File, shared: &ProbeState) {
     while !shared.stop.load(Ordering::Relaxed) {
         let started = Instant::now();
-        shared.samples().begun = Some(started);
+        shared.samples().in_flight_since = Some(started);
         let done = file.write_all_at(&BLOCK, 0).and_then(|()| file.sync_data());
         let mut samples = shared.samples();
-        samples.begun = None;
+        samples.in_flight_since = None;
         samples.finished.push((started, started.elapsed()));
         drop(samples);
         if done.is_err() {

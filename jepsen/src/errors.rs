@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use loadtest::ports;
-use loadtest::process::{ScratchDir, describe};
+use loadtest::process::{ScratchDir, describe_exit_status};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};
@@ -71,11 +71,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, only: &[String]) -> anyhow
             directory: scratch.path().join(case),
         };
         match run_case(case, &ground).await {
-            Ok(CaseOutcome::Said(words)) => {
+            Ok(CaseOutcome::Output(words)) => {
                 log_progress(format!("{case}:\n    {}", words.replace('\n', "\n    ")));
                 report.add_measurement(case, "clean");
             }
-            Ok(CaseOutcome::NotPossibleHere(why)) => report.mark_inconclusive(format!("{case}: {why}")),
+            Ok(CaseOutcome::Unsupported(reason)) => report.mark_inconclusive(format!("{case}: {reason}")),
             Err(error) => report.add_violation(format!("{case}: {error:#}")),
         }
     }
@@ -85,9 +85,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir, only: &[String]) -> anyhow
 /// Result of a case.
 enum CaseOutcome {
     /// The output of the server.
-    Said(String),
+    Output(String),
     /// The case cannot be tested on this machine.
-    NotPossibleHere(String),
+    Unsupported(String),
 }
 
 async fn run_case(case: &str, ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
@@ -121,7 +121,7 @@ async fn expect_startup_error(node: &mut Node, words: &[&str]) -> anyhow::Result
             anyhow::ensure!(
                 status.code().is_some(),
                 "terminated by {}; output:\n{}",
-                describe(status),
+                describe_exit_status(status),
                 node.output()
             );
             return expect_output(node, words);
@@ -176,7 +176,7 @@ fn expect_output(node: &Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
         crate::node::tail(&output)
     );
     anyhow::ensure!(!output.contains("panicked"), "the node panicked:\n{output}");
-    Ok(CaseOutcome::Said(relevant_lines(&output)))
+    Ok(CaseOutcome::Output(relevant_lines(&output)))
 }
 
 fn missing_keywords<'w>(output: &str, words: &[&'w str]) -> Vec<&'w str> {
@@ -300,7 +300,7 @@ async fn cluster_token_mismatch(
         .await
         .context("the bootstrap node is not responding")?;
     anyhow::ensure!(
-        status.leads,
+        status.is_leader,
         "the bootstrap node is no longer the leader: {status:?}"
     );
     for node in [&founder, &joiner] {
@@ -343,7 +343,7 @@ async fn conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<Ca
 
 /// Publishes a config, and returns the server's response.
 async fn publish_reply(node: &Node, key: &str, content: &str) -> Outcome<Reply> {
-    let form = loadtest::http::encode(&[
+    let form = loadtest::http::encode_form(&[
         ("dataId", key),
         ("group", crate::api::GROUP),
         ("content", content),

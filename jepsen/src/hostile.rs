@@ -37,11 +37,11 @@ pub struct Plan {
     /// Seed of all random choices.
     pub seed: u64,
     /// Duration of each of the two rounds.
-    pub attacked: Duration,
+    pub round_duration: Duration,
     /// Attacks to be run; all if empty.
     pub only: Vec<String>,
     /// Number of connections that send nothing.
-    pub silent: usize,
+    pub idle_connections: usize,
     /// Maximum p99 latency of the well-behaved clients during the attacks.
     pub p99_max: Duration,
 }
@@ -121,7 +121,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     sleep(BASELINE_DURATION).await;
     let mut memory = MemoryMonitor::default();
     memory.measure(&node)?;
-    report.add_measurement("RSS before", format!("{} MiB", memory.now_mib));
+    report.add_measurement("RSS before", format!("{} MiB", memory.current_mib));
     let mut left = Vec::new();
     let mut counts: Vec<(Attack, Arc<AtomicU64>)> = selected_attacks(plan);
     for round in 1..=2 {
@@ -129,20 +129,20 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         run_attack_round(&node, plan, round, &mut counts, &mut memory).await?;
         set_under_attack(&diaries, false);
         memory.watch(&node, Instant::now() + COOL_DOWN_PERIOD).await?;
-        left.push(memory.now_mib);
+        left.push(memory.current_mib);
         log_progress(format!(
             "round {round}: {} MiB now, {} MiB peak",
-            memory.now_mib, memory.most_mib
+            memory.current_mib, memory.peak_mib
         ));
     }
     diaries
         .iter()
-        .for_each(|(_, diary)| diary.ends.store(true, Ordering::Relaxed));
+        .for_each(|(_, diary)| diary.stop.store(true, Ordering::Relaxed));
     while clients.join_next().await.is_some() {}
 
-    report.add_measurement("peak RSS", format!("{} MiB", memory.most_mib));
+    report.add_measurement("peak RSS", format!("{} MiB", memory.peak_mib));
     report.add_measurement("RSS after each round", format!("{left:?} MiB"));
-    check_memory(&mut report, &left, memory.most_mib);
+    check_memory(&mut report, &left, memory.peak_mib);
     for (name, diary) in &diaries {
         check_clients(&mut report, name, diary, plan.p99_max);
     }
@@ -184,19 +184,19 @@ async fn run_attack_round(
     counts: &mut [(Attack, Arc<AtomicU64>)],
     memory: &mut MemoryMonitor,
 ) -> anyhow::Result<()> {
-    let until = Instant::now() + plan.attacked;
-    let mut dice = SeededRng::new(plan.seed + round);
+    let until = Instant::now() + plan.round_duration;
+    let mut rng = SeededRng::new(plan.seed + round);
     let mut strangers = JoinSet::new();
     for (attack, done) in counts.iter() {
         let stage = AttackContext {
             from: attack_source_address(attack.name),
             to: loadtest::grpc::grpc_address(node.spec.address()),
             until,
-            silent: plan.silent,
+            idle_connections: plan.idle_connections,
             busy_key: "listened-0".to_owned(),
             done: Arc::clone(done),
         };
-        strangers.spawn(stage.run_attack(attack.name, dice.next_u64()));
+        strangers.spawn(stage.run_attack(attack.name, rng.next_u64()));
     }
     memory.watch(node, until).await?;
     // A client that is waiting for a write may need two seconds more.
@@ -207,15 +207,15 @@ async fn run_attack_round(
 /// Resident memory of the server.
 #[derive(Debug, Default)]
 struct MemoryMonitor {
-    now_mib: u64,
-    most_mib: u64,
+    current_mib: u64,
+    peak_mib: u64,
 }
 
 impl MemoryMonitor {
     fn measure(&mut self, node: &Node) -> anyhow::Result<()> {
         let pids: Vec<u32> = node.pid().into_iter().collect();
-        self.now_mib = procfs::usage(&pids)?.rss_bytes >> 20;
-        self.most_mib = self.most_mib.max(self.now_mib);
+        self.current_mib = procfs::usage(&pids)?.rss_bytes >> 20;
+        self.peak_mib = self.peak_mib.max(self.current_mib);
         Ok(())
     }
 
@@ -245,18 +245,18 @@ fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
 
 fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
     let found = diary.results();
-    report.add_measurement(&format!("{name}, quiet"), &found.quiet);
-    report.add_measurement(&format!("{name}, under attack"), &found.attacked);
+    report.add_measurement(&format!("{name}, quiet"), &found.baseline);
+    report.add_measurement(&format!("{name}, under attack"), &found.under_attack);
     report.add_measurement(&format!("{name}, errors"), found.errors.len());
     for error in &found.errors {
         report.add_violation(error.clone());
     }
-    let p99 = found.attacked.percentile(99);
+    let p99 = found.under_attack.percentile(99);
     if p99 > p99_max {
         report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
     }
-    report.require(found.attacked.count() >= 100, || {
-        format!("{name}: only {} requests under attack", found.attacked.count())
+    report.require(found.under_attack.count() >= 100, || {
+        format!("{name}: only {} requests under attack", found.under_attack.count())
     });
 }
 

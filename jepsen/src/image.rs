@@ -15,19 +15,19 @@ pub struct DataDirImage {
     /// The directories. The root is the empty path.
     pub directories: BTreeSet<PathBuf>,
     /// File contents by relative path.
-    pub files: BTreeMap<PathBuf, Content>,
+    pub files: BTreeMap<PathBuf, FileContent>,
 }
 
 /// The bytes of a file. Journals are preallocated with 64 MiB of zeros, so trailing zeros are counted but not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Content {
+pub struct FileContent {
     /// The bytes up to the last non-zero byte.
     pub used: Vec<u8>,
     /// Length of the file.
     pub length: u64,
 }
 
-impl Content {
+impl FileContent {
     /// The content of a file with these bytes.
     #[must_use]
     pub fn new(mut bytes: Vec<u8>) -> Self {
@@ -48,11 +48,11 @@ impl DataDirImage {
     /// Reads the data directory of a stopped node.
     pub fn read(dir: &Path) -> io::Result<Self> {
         let mut image = Self::default();
-        for (path, metadata) in entries(dir)? {
+        for (path, metadata) in list_recursively(dir)? {
             if metadata.is_dir() {
                 image.directories.insert(path);
             } else {
-                let content = Content::new(fs::read(dir.join(&path))?);
+                let content = FileContent::new(fs::read(dir.join(&path))?);
                 image.files.insert(path, content);
             }
         }
@@ -137,12 +137,12 @@ pub fn quarantined_names(dir: &Path) -> io::Result<Vec<String>> {
 
 /// Counts the files under `database` (`wal` or `state`) that match `is_kind`.
 pub fn count_files(dir: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::Result<usize> {
-    let all = entries(&dir.join(database))?;
+    let all = list_recursively(&dir.join(database))?;
     Ok(all.iter().filter(|(path, _)| is_kind(path)).count())
 }
 
 /// Lists the directory recursively, with relative paths. Skips entries that a running server deletes concurrently.
-pub fn entries(dir: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
+pub fn list_recursively(dir: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     let (mut found, mut waiting) = (Vec::new(), vec![PathBuf::new()]);
     while let Some(path) = waiting.pop() {
         let Some(metadata) = ignore_not_found(fs::symlink_metadata(dir.join(&path)))? else {
@@ -195,7 +195,7 @@ pub(crate) mod tests {
             image
                 .directories
                 .extend(path.ancestors().skip(1).map(PathBuf::from));
-            image.files.insert(path, Content::new(bytes.to_vec()));
+            image.files.insert(path, FileContent::new(bytes.to_vec()));
         }
         image
     }

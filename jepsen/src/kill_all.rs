@@ -31,12 +31,12 @@ pub async fn run(
     report.add_measurement("seed", seed);
     let mut cluster = Cluster::start_on_loopback(server, nodes, scratch.path()).await?;
     let ledger = Arc::new(Ledger::default());
-    let mut dice = SeededRng::new(seed);
+    let mut rng = SeededRng::new(seed);
     let mut recoveries = Durations::default();
     for round in 1..=rounds {
         let before = ledger.count(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
-        sleep(Duration::from_millis(dice.next_in_range(1000, 3000))).await;
+        sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         for node in &mut cluster.nodes {
             node.kill()?;
         }

@@ -53,12 +53,12 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let writers = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
-    let mut dice = SeededRng::new(plan.seed);
+    let mut rng = SeededRng::new(plan.seed);
     let (mut failovers, mut on_a_sound_disk) = (Durations::default(), Durations::default());
     let probe = DiskProbe::start(scratch.path())?;
     for kill in 1..=plan.count {
         // The kill happens at a random time, so that it hits every phase of a batch and of a heartbeat.
-        sleep(Duration::from_millis(dice.next_in_range(300, 1000))).await;
+        sleep(Duration::from_millis(rng.next_in_range(300, 1000))).await;
         wait_for_writes(&ledger, kill * WRITES_PER_KILL).await;
         let leader = match cluster.wait_for_leader(HEAL_TIMEOUT).await {
             Ok(leader) => leader,

@@ -45,7 +45,7 @@ pub enum WriteOutcome {
 #[derive(Debug, Clone)]
 struct LedgerEntry {
     number: u64,
-    said: WriteOutcome,
+    outcome: WriteOutcome,
     /// Index of the node that received the write.
     node: usize,
 }
@@ -54,7 +54,7 @@ struct LedgerEntry {
 #[derive(Debug, Default)]
 pub struct Ledger {
     next: AtomicU64,
-    lines: Mutex<Vec<LedgerEntry>>,
+    entries: Mutex<Vec<LedgerEntry>>,
 }
 
 /// Returns the Data ID of the write with this number.
@@ -73,16 +73,16 @@ impl Ledger {
     /// then ignores it, which is correct, since no client received an acknowledgement.
     pub async fn write(&self, client: &mut Client, node: usize) -> WriteOutcome {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let said = match client.publish(&key(number), &value(number)).await {
+        let outcome = match client.publish(&key(number), &value(number)).await {
             Outcome::Done(()) => WriteOutcome::Done,
             Outcome::Refused(_) => WriteOutcome::Refused,
             Outcome::Unknown(_) => WriteOutcome::Unknown,
         };
-        self.lines
+        self.entries
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .push(LedgerEntry { number, said, node });
-        said
+            .push(LedgerEntry { number, outcome, node });
+        outcome
     }
 
     /// Number of writes with this outcome.
@@ -90,12 +90,12 @@ impl Ledger {
     pub fn count(&self, output: WriteOutcome) -> usize {
         self.entries_snapshot()
             .iter()
-            .filter(|line| line.said == output)
+            .filter(|line| line.outcome == output)
             .count()
     }
 
     fn entries_snapshot(&self) -> Vec<LedgerEntry> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Waits until all started writes are recorded, for slightly longer than a writer's timeout.
@@ -111,7 +111,7 @@ impl Ledger {
     /// rejected. A follower has 10 s to catch up. Also adds the counts to the report.
     pub async fn check(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
         let lines = Arc::new(self.entries_snapshot());
-        let of = |output| lines.iter().filter(|line| line.said == output).count();
+        let of = |output| lines.iter().filter(|line| line.outcome == output).count();
         report.add_measurement(
             "writes",
             format!(
@@ -159,10 +159,10 @@ async fn check_entries(lines: Vec<LedgerEntry>, address: SocketAddr, deadline: I
             let finding = check_entry(&mut client, &line).await;
             // Retry only writes that are still missing on this node, since they may yet arrive.
             match finding {
-                Some(Discrepancy { waits: true, .. }) if Instant::now() < deadline => {
+                Some(Discrepancy { is_pending: true, .. }) if Instant::now() < deadline => {
                     sleep(Duration::from_millis(50)).await
                 }
-                Some(finding) => break findings.push(finding.what),
+                Some(finding) => break findings.push(finding.description),
                 None => break,
             }
         }
@@ -187,8 +187,8 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
                 "write {number}, sent once to node {}, was applied {times} times",
                 node + 1
             )),
-            Outcome::Refused(why) | Outcome::Unknown(why) => {
-                report.mark_inconclusive(format!("failed to read the history of write {number}: {why}"));
+            Outcome::Refused(reason) | Outcome::Unknown(reason) => {
+                report.mark_inconclusive(format!("failed to read the history of write {number}: {reason}"));
                 return;
             }
         }
@@ -196,31 +196,31 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
 }
 
 struct Discrepancy {
-    what: String,
+    description: String,
     /// True if the write may still arrive.
-    waits: bool,
+    is_pending: bool,
 }
 
 async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepancy> {
-    let LedgerEntry { number, said, node } = line;
+    let LedgerEntry { number, outcome, node } = line;
     let found = client.get(&key(*number), false).await;
     let sent_to = node + 1;
-    match (said, found) {
+    match (outcome, found) {
         (_, Outcome::Done(Some(found))) if found != value(*number) => Some(Discrepancy {
-            what: format!("write {number} (sent to node {sent_to}) was read back as {found:?}"),
-            waits: false,
+            description: format!("write {number} (sent to node {sent_to}) was read back as {found:?}"),
+            is_pending: false,
         }),
         (WriteOutcome::Refused, Outcome::Done(Some(_))) => Some(Discrepancy {
-            what: format!("write {number} was rejected by node {sent_to} but was applied"),
-            waits: false,
+            description: format!("write {number} was rejected by node {sent_to} but was applied"),
+            is_pending: false,
         }),
         (WriteOutcome::Done, Outcome::Done(None)) => Some(Discrepancy {
-            what: format!("write {number} was acknowledged by node {sent_to} but is missing"),
-            waits: true,
+            description: format!("write {number} was acknowledged by node {sent_to} but is missing"),
+            is_pending: true,
         }),
-        (WriteOutcome::Done, Outcome::Refused(why) | Outcome::Unknown(why)) => Some(Discrepancy {
-            what: format!("failed to read acknowledged write {number}: {why}"),
-            waits: true,
+        (WriteOutcome::Done, Outcome::Refused(reason) | Outcome::Unknown(reason)) => Some(Discrepancy {
+            description: format!("failed to read acknowledged write {number}: {reason}"),
+            is_pending: true,
         }),
         _ => None,
     }
@@ -284,7 +284,7 @@ pub async fn time_to_first_acknowledged_write(
     timeout: Duration,
 ) -> Option<Duration> {
     const PROBE_INTERVAL: Duration = Duration::from_millis(20);
-    let (answered, mut answers) = tokio::sync::mpsc::channel(1);
+    let (answered, mut responses) = tokio::sync::mpsc::channel(1);
     let mut due = Instant::now();
     let deadline = since + timeout;
     for turn in 0_usize.. {
@@ -299,7 +299,7 @@ pub async fn time_to_first_acknowledged_write(
         });
         due += PROBE_INTERVAL;
         tokio::select! {
-            at = answers.recv() => return at.map(|at| at - since),
+            at = responses.recv() => return at.map(|at| at - since),
             () = sleep_until(due) => {}
         }
         if Instant::now() > deadline {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use loadtest::http::encode;
+use loadtest::http::encode_form;
 use loadtest::process::ScratchDir;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -37,14 +37,14 @@ pub struct Plan {
     /// Binary of the older version.
     pub from: PathBuf,
     /// Multiplier for request timeouts on slow machines.
-    pub patience: u32,
+    pub timeout_multiplier: u32,
 }
 
 /// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("logins");
     let mut cluster = Cluster::start_on_loopback(&plan.from, NODES, scratch.path()).await?;
-    let applications = Applications::start(&cluster.addresses(), plan.patience);
+    let applications = Applications::start(&cluster.addresses(), plan.timeout_multiplier);
     applications.wait_until_listed(HEAL_TIMEOUT).await?;
     for node in &mut cluster.nodes {
         replace_binary(node, server, Some(ADMINISTRATOR)).await?;
@@ -52,7 +52,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
     let mut administrator = Administrator::log_in(client).await?;
-    sleep(LISTING_TIMEOUT * plan.patience).await;
+    sleep(LISTING_TIMEOUT * plan.timeout_multiplier).await;
     let (noted, known) = (
         administrator.unauthenticated_clients(0).await?,
         applications.expected_unauthenticated(),
@@ -65,7 +65,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     administrator.create_user().await?;
     let token = administrator.user_token(APPLICATION_USER).await?;
     applications.log_in(AccessToken(token)).await;
-    let since = wall_ms();
+    let since = unix_time_ms();
     sleep(OBSERVATION_PERIOD).await;
     let left = administrator.unauthenticated_clients(since).await?;
     report.require(left.is_empty(), || {
@@ -101,13 +101,13 @@ async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
     let mut client = Client::new(node.spec.address(), HEAL_TIMEOUT);
     let deadline = Instant::now() + HEAL_TIMEOUT;
     loop {
-        let answer = client.call("GET", "/nacos/v1/console/health/readiness").await;
-        if matches!(answer, Outcome::Done(Reply { status: 200, .. })) {
+        let response = client.call("GET", "/nacos/v1/console/health/readiness").await;
+        if matches!(response, Outcome::Done(Reply { status: 200, .. })) {
             return Ok(());
         }
         anyhow::ensure!(
             Instant::now() < deadline,
-            "node {} is not ready: {answer:?}",
+            "node {} is not ready: {response:?}",
             node.spec.id
         );
         sleep(POLL_INTERVAL).await;
@@ -115,7 +115,7 @@ async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
 }
 
 /// Returns the Unix time in milliseconds, as used in server responses.
-fn wall_ms() -> i64 {
+fn unix_time_ms() -> i64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
@@ -148,13 +148,13 @@ impl Administrator {
 
     /// Returns the token of a user. All users in this scenario have the same password.
     async fn user_token(&mut self, user: &str) -> anyhow::Result<String> {
-        let form = encode(&[("username", user), ("password", PASSWORD)]);
+        let form = encode_form(&[("username", user), ("password", PASSWORD)]);
         let Outcome::Done(reply) = self.client.post("/nacos/v1/auth/login", &form).await else {
             anyhow::bail!("no response to the login request");
         };
-        let answer: Value = serde_json::from_str(&reply.body).unwrap_or_default();
-        let is_real = answer["tokenTtl"].as_u64().is_some_and(|seconds| seconds > 600);
-        let token = answer["accessToken"].as_str().filter(|_| is_real);
+        let response: Value = serde_json::from_str(&reply.body).unwrap_or_default();
+        let is_real = response["tokenTtl"].as_u64().is_some_and(|seconds| seconds > 600);
+        let token = response["accessToken"].as_str().filter(|_| is_real);
         token
             .map(str::to_owned)
             .ok_or_else(|| anyhow::anyhow!("no token for {user}: {} {}", reply.status, reply.body))
@@ -163,7 +163,7 @@ impl Administrator {
     async fn request(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> anyhow::Result<Value> {
         let mut pairs = pairs.to_vec();
         pairs.push(("accessToken", &self.token));
-        let target = format!("{path}?{}", encode(&pairs));
+        let target = format!("{path}?{}", encode_form(&pairs));
         match self.client.call(method, &target).await {
             Outcome::Done(Reply { status: 200, body }) => Ok(serde_json::from_str(&body)?),
             other => anyhow::bail!("{method} {path}: {other:?}"),
@@ -173,8 +173,8 @@ impl Administrator {
     /// Returns the applications that would have been rejected since `since_ms` if authentication had been enforced.
     async fn unauthenticated_clients(&mut self, since_ms: i64) -> anyhow::Result<BTreeSet<String>> {
         let path = "/nacos/v3/console/rnacos/access/observed";
-        let answer = self.request("GET", path, &[]).await?;
-        let rows = answer["data"]["requests"].as_array().cloned().unwrap_or_default();
+        let response = self.request("GET", path, &[]).await?;
+        let rows = response["data"]["requests"].as_array().cloned().unwrap_or_default();
         let late = rows
             .iter()
             .filter(|row| row["lastMs"].as_i64().is_some_and(|last| last >= since_ms));

@@ -436,7 +436,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::Logins { from, patience } => {
             let from = older_binary(&from)?;
-            logins::run(server, scratch, &logins::Plan { from, patience }).await
+            logins::run(server, scratch, &logins::Plan { from, timeout_multiplier: patience }).await
         }
         Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
         Scenario::PutBack => restored_copy::run(server, scratch).await,
@@ -485,8 +485,8 @@ async fn run_upgrade(
         writers: upgrade.writers,
         rate: upgrade.rate,
         clients: upgrade.clients,
-        between: Duration::from_secs_f64(upgrade.seconds),
-        patience: upgrade.patience,
+        interval: Duration::from_secs_f64(upgrade.seconds),
+        timeout_multiplier: upgrade.patience,
     };
     upgrade::run(server, scratch, &plan).await
 }
@@ -500,7 +500,7 @@ async fn run_hostile(
         let plan = hostile::overload::Plan {
             case,
             sdks: hostile.sdks,
-            flooded: Duration::from_secs(hostile.seconds),
+            flood_duration: Duration::from_secs(hostile.seconds),
             clients: hostile.clients,
             p99_max: Duration::from_millis(hostile.p99.unwrap_or(50)),
         };
@@ -508,9 +508,9 @@ async fn run_hostile(
     }
     let plan = hostile::Plan {
         seed: hostile.seed,
-        attacked: Duration::from_secs(hostile.seconds),
+        round_duration: Duration::from_secs(hostile.seconds),
         only: hostile.only,
-        silent: hostile.silent,
+        idle_connections: hostile.silent,
         p99_max: Duration::from_millis(hostile.p99.unwrap_or(1_000)),
     };
     hostile::run(server, scratch, &plan).await
@@ -537,17 +537,17 @@ struct RunSeries {
     passed: u64,
     wanted: u64,
     /// Number of remaining retries for inconclusive runs.
-    again: u64,
+    retries_left: u64,
     table: Vec<String>,
 }
 
 impl RunSeries {
-    fn new(seed: Option<u64>, wanted: u64, again: u64) -> Self {
+    fn new(seed: Option<u64>, wanted: u64, retries_left: u64) -> Self {
         Self {
             seed: seed.unwrap_or_else(chaos::fresh_seed),
             passed: 0,
             wanted: wanted.max(1),
-            again,
+            retries_left,
             table: Vec::new(),
         }
     }
@@ -561,7 +561,7 @@ impl RunSeries {
             .push(format!("{seed}: {verdict}, {}", report.measurement(figure)));
         match verdict {
             Verdict::Passed => self.passed += 1,
-            Verdict::Void if self.again > 0 => self.again -= 1,
+            Verdict::Void if self.retries_left > 0 => self.retries_left -= 1,
             Verdict::Void | Verdict::Violated => self.passed = u64::MAX,
         }
         if self.passed >= self.wanted {
@@ -591,8 +591,8 @@ async fn run_naming_series(
             faults: arguments.faults.iter().copied().flatten().collect(),
             network: arguments.network,
             limits: chaos::ChaosTimeouts::with_multiplier(arguments.patience),
-            patience: arguments.patience,
-            rest: Duration::from_secs(arguments.rest),
+            timeout_multiplier: arguments.patience,
+            stability_period: Duration::from_secs(arguments.rest),
             environment: Vec::new(),
         };
         log_progress(format!("naming: seed {seed}"));

@@ -71,9 +71,9 @@ pub struct Plan {
     /// Timeouts, including the maximum time until a started server responds.
     pub limits: ChaosTimeouts,
     /// Multiplier for the time within which nodes must return the same lists.
-    pub patience: u32,
+    pub timeout_multiplier: u32,
     /// Time for which the lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough for every late effect.
-    pub rest: Duration,
+    pub stability_period: Duration,
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
 }
@@ -110,8 +110,8 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     // Responses before this point are not part of the run.
     world.log.clear_requests();
     let reported = SubscriberLists::default();
-    let observers = Tasks(observers::start(&world, &reported));
-    let clients = Tasks(clients::start(CLIENTS, plan.seed, &world));
+    let observers = AbortOnDrop(observers::start(&world, &reported));
+    let clients = AbortOnDrop(clients::start(CLIENTS, plan.seed, &world));
     let mut nemesis = Nemesis::new(plan.seed, &plan.faults, plan.nodes);
     let mut disks = Disks::default();
     let end = Instant::now() + plan.duration;
@@ -120,10 +120,10 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         network: &mut network,
         disks: &mut disks,
         history: &history,
-        terminates: plan.limits.terminates,
+        shutdown_timeout: plan.limits.shutdown,
     };
     if let Err(error) = nemesis
-        .inject_faults(&mut ground, end, end + plan.limits.prolonged)
+        .inject_faults(&mut ground, end, end + plan.limits.max_extension)
         .await
     {
         report.add_violation(format!("{error:#}"));
@@ -149,9 +149,9 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
 }
 
 /// Tasks that are aborted when this is dropped.
-struct Tasks(Vec<JoinHandle<()>>);
+struct AbortOnDrop(Vec<JoinHandle<()>>);
 
-impl Drop for Tasks {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.iter().for_each(JoinHandle::abort);
     }
@@ -177,7 +177,7 @@ async fn check_convergence(
             return;
         }
     }
-    let timeout = CONVERGENCE_TIMEOUT * plan.patience;
+    let timeout = CONVERGENCE_TIMEOUT * plan.timeout_multiplier;
     match wait_for_equal_lists(world, &mut readers, timeout).await {
         Ok(taken) => report.add_measurement("all nodes converged after", format_millis(taken)),
         Err(differ) => report.add_violation(format!(
@@ -185,7 +185,7 @@ async fn check_convergence(
             timeout.as_secs()
         )),
     }
-    let deadline = Instant::now() + SETTLE_TIMEOUT * plan.patience;
+    let deadline = Instant::now() + SETTLE_TIMEOUT * plan.timeout_multiplier;
     while world.settled.load(Ordering::Relaxed) < CLIENTS && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
     }
@@ -198,7 +198,7 @@ async fn check_convergence(
     let expiry = Duration::from_micros(30 * SECOND + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK + QUIET_PERIOD);
     let started = Instant::now();
     let mut wrong = first_mismatch(world, reported, &mut readers).await;
-    while wrong.is_some() && started.elapsed() < expiry * plan.patience {
+    while wrong.is_some() && started.elapsed() < expiry * plan.timeout_multiplier {
         sleep(Duration::from_millis(100)).await;
         wrong = first_mismatch(world, reported, &mut readers).await;
     }
@@ -208,7 +208,7 @@ async fn check_convergence(
                 "lists and subscribers match the model after",
                 format_millis(started.elapsed()),
             );
-            sleep(plan.rest).await;
+            sleep(plan.stability_period).await;
             if let Some(wrong) = first_mismatch(world, reported, &mut readers).await {
                 report.add_violation(format!("in the final check: {wrong}"));
             }
@@ -238,10 +238,10 @@ async fn wait_until_all_respond(
     timeout: Duration,
 ) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    while let Err(why) = all_lists(world, readers).await {
+    while let Err(reason) = all_lists(world, readers).await {
         anyhow::ensure!(
             started.elapsed() < timeout,
-            "not all nodes serve instance lists: {why}"
+            "not all nodes serve instance lists: {reason}"
         );
         sleep(POLL_INTERVAL).await;
     }
@@ -262,7 +262,7 @@ async fn all_lists(
         let mut lists = InstanceListsByService::new();
         for number in 0..SERVICES {
             let listed = observers::list_once(world, reader, node, number).await;
-            lists.insert(number, listed.map_err(|why| format!("node {}: {why}", node + 1))?);
+            lists.insert(number, listed.map_err(|reason| format!("node {}: {reason}", node + 1))?);
         }
         all.push(lists);
     }
@@ -280,7 +280,7 @@ async fn wait_for_equal_lists(
         let differ = match found {
             Ok(all) if all.iter().all(|lists| *lists == all[0]) => return Ok(started.elapsed()),
             Ok(all) => format!("{all:?}"),
-            Err(why) => why,
+            Err(reason) => reason,
         };
         if started.elapsed() > timeout {
             return Err(differ);
@@ -316,7 +316,7 @@ async fn first_mismatch(
 ) -> Option<String> {
     let all = match all_lists(world, readers).await {
         Ok(all) => all,
-        Err(why) => return Some(why),
+        Err(reason) => return Some(reason),
     };
     let (model, now) = (expected_instances(world), world.log.now());
     let doubts = world.log.read(|record| record.doubts.clone());
@@ -393,9 +393,9 @@ fn check_final_stamps(world: &SharedState, report: &mut Report) {
 fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
     let Findings {
         violations,
-        judged_present,
-        judged_absent,
-        alone,
+        presence_checks,
+        absence_checks,
+        isolated_requests,
     } = checker::check(record, plan.nodes);
     violations
         .into_iter()
@@ -434,9 +434,9 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     report.add_measurement("pushes seen", pushes);
     report.add_measurement(
         "lists checked for lost instances, for ghost instances",
-        format!("{judged_present}, {judged_absent}"),
+        format!("{presence_checks}, {absence_checks}"),
     );
-    report.add_measurement("requests served by isolated nodes", format!("{alone:?}"));
+    report.add_measurement("requests served by isolated nodes", format!("{isolated_requests:?}"));
     for what in [
         RequestKind::Register,
         RequestKind::Beat,
@@ -452,10 +452,10 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     report.require(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
         format!("only {registered} registrations and {beats} heartbeats were acknowledged")
     });
-    report.require(judged_present > 0 && judged_absent > 0, || {
+    report.require(presence_checks > 0 && absence_checks > 0, || {
         "too few lists were checked for lost and ghost instances".to_owned()
     });
-    let answered_alone: usize = alone.values().sum();
+    let answered_alone: usize = isolated_requests.values().sum();
     let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;
     report.require(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
         format!("isolated nodes served only {answered_alone} requests")

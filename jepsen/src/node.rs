@@ -8,7 +8,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::process::{Child, Program, describe};
+use loadtest::process::{Child, Program, describe_exit_status};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
@@ -287,7 +287,7 @@ impl Node {
                 anyhow::bail!(
                     "node {} exited ({}); output:\n{}",
                     self.spec.id,
-                    describe(status),
+                    describe_exit_status(status),
                     tail(&self.output())
                 );
             }
@@ -296,7 +296,7 @@ impl Node {
                 .await
             {
                 Outcome::Done(()) => return Ok(started.elapsed()),
-                Outcome::Refused(why) | Outcome::Unknown(why) => last = why,
+                Outcome::Refused(reason) | Outcome::Unknown(reason) => last = reason,
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -49,14 +49,14 @@ pub async fn run(
         spec.data = disk.path().join("db");
     }
     // Declared after the disks, so that the processes exit before the disks are unmounted.
-    let mut cluster = Cluster::form(specs).await?;
+    let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
-    let mut dice = SeededRng::new(seed);
+    let mut rng = SeededRng::new(seed);
     let mut cuts = 0;
     for round in 1..=rounds {
         let before = ledger.count(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
-        sleep(Duration::from_millis(dice.next_in_range(1000, 3000))).await;
+        sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         cut_power(&mut cluster, &mut disks, round % 2 == 1).await?;
         writers.stop().await;
         cuts += 1;

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, START_TIMEOUT};
-use crate::image::{entries, ignore_not_found};
+use crate::image::{list_recursively, ignore_not_found};
 use crate::node::{Node, POLL_INTERVAL, tail};
 use crate::verdict::{Report, log_progress};
 use budget::{Budget, Gauge, MIB};
@@ -59,14 +59,14 @@ pub struct Plan {
 
 /// The three kinds of configs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum ConfigKind {
     Daily,
     Imported,
     Large,
 }
 
 /// A config: its kind and its number.
-type Config = (Kind, u32);
+type ConfigId = (ConfigKind, u32);
 
 /// The node, and the data written to it.
 struct YearSimulation {
@@ -76,9 +76,9 @@ struct YearSimulation {
     day: u32,
     contents: [ContentGenerator; 3],
     /// The current version of each config; `None` if it was deleted.
-    versions: BTreeMap<Config, Option<u32>>,
+    versions: BTreeMap<ConfigId, Option<u32>>,
     budget: Budget,
-    folder: Gauge,
+    disk: Gauge,
     memory: Gauge,
 }
 
@@ -104,7 +104,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         year.check_configs(&mut report).await;
     }
     report.add_measurement("days", year.day);
-    for (name, gauge) in [("data directory", &year.folder), ("startup memory", &year.memory)] {
+    for (name, gauge) in [("data directory", &year.disk), ("startup memory", &year.memory)] {
         report.add_measurement(&format!("{name}, closest to its limit"), gauge.describe_worst());
         for excess in gauge.violations() {
             report.add_violation(format!("the {name} is too large {excess}"));
@@ -150,7 +150,7 @@ impl YearSimulation {
             contents: [2_000, 5_000, 10_000_000].map(|size| ContentGenerator::new(1, size)),
             versions: BTreeMap::new(),
             budget: Budget::default(),
-            folder: Gauge::default(),
+            disk: Gauge::default(),
             memory: Gauge::default(),
         })
     }
@@ -173,18 +173,18 @@ impl YearSimulation {
         self.measure(restarts, MAINTENANCE_TIMEOUT * plan.patience)
             .await?;
         let daily = (day * WRITES_PER_DAY..(day + 1) * WRITES_PER_DAY)
-            .map(|write| (Kind::Daily, write % DAILY_CONFIGS));
+            .map(|write| (ConfigKind::Daily, write % DAILY_CONFIGS));
         self.change_configs(daily, Some(day)).await?;
         // The large config is changed on the day before a restart. A month remains for its history to expire.
         let stretch = (plan.days.saturating_sub(40) / 13).max(1);
         if day == 2 * stretch {
             self.import().await?;
         } else if day == 4 * stretch {
-            self.change_configs((0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)), None)
+            self.change_configs((0..IMPORTED_CONFIGS).map(|number| (ConfigKind::Imported, number)), None)
                 .await?;
         } else if day == 7 * stretch - 1 {
             for version in 0..=LARGE_CHANGES {
-                self.change_configs([(Kind::Large, 0)].into_iter(), Some(version))
+                self.change_configs([(ConfigKind::Large, 0)].into_iter(), Some(version))
                     .await?;
             }
         }
@@ -203,7 +203,7 @@ impl YearSimulation {
     /// day stayed over budget.
     async fn measure(&mut self, has_started: bool, timeout: Duration) -> anyhow::Result<()> {
         let (started, day) = (Instant::now(), self.day);
-        let timeout = if self.folder.is_exceeded() {
+        let timeout = if self.disk.is_exceeded() {
             DAY_DURATION
         } else {
             timeout
@@ -221,7 +221,7 @@ impl YearSimulation {
             }
             sleep(POLL_INTERVAL * 10).await;
         };
-        self.folder.add(day, bytes, limit);
+        self.disk.add(day, bytes, limit);
         let mut line = format!("day {day}: data directory {} of {} MiB", bytes / MIB, limit / MIB);
         if has_started {
             let (peak, limit) = (procfs::usage(&[pid])?.rss_peak_bytes, self.budget.memory_max());
@@ -235,7 +235,7 @@ impl YearSimulation {
     /// Publishes this version of the configs, or removes them.
     async fn change_configs(
         &mut self,
-        configs: impl Iterator<Item = Config>,
+        configs: impl Iterator<Item = ConfigId>,
         version: Option<u32>,
     ) -> anyhow::Result<()> {
         let mut shares = vec![Vec::new(); CLIENTS];
@@ -265,7 +265,7 @@ impl YearSimulation {
         let stored =
             zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
         let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
-        for config in (0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)) {
+        for config in (0..IMPORTED_CONFIGS).map(|number| (ConfigKind::Imported, number)) {
             archive.start_file(format!("{GROUP}/{}", key(config)), stored)?;
             archive.write_all(self.record_change(config, Some(0)).unwrap_or_default().as_bytes())?;
         }
@@ -290,7 +290,7 @@ impl YearSimulation {
     }
 
     /// Records a change, and returns the new content.
-    fn record_change(&mut self, config: Config, version: Option<u32>) -> Option<String> {
+    fn record_change(&mut self, config: ConfigId, version: Option<u32>) -> Option<String> {
         let text = self.content(config, version);
         self.versions.insert(config, version);
         self.budget
@@ -298,7 +298,7 @@ impl YearSimulation {
         text
     }
 
-    fn content(&self, (kind, number): Config, version: Option<u32>) -> Option<String> {
+    fn content(&self, (kind, number): ConfigId, version: Option<u32>) -> Option<String> {
         let mut bytes = Vec::new();
         self.contents[kind as usize].write(number, version?, &mut bytes);
         Some(String::from_utf8_lossy(&bytes).into_owned())
@@ -307,11 +307,11 @@ impl YearSimulation {
     /// Returns how many full days the timestamp of the newest audit row is ahead of real time.
     async fn clock_lead_days(&self) -> anyhow::Result<u64> {
         let mut client = self.node.client(START_TIMEOUT);
-        let answer = client
+        let response = client
             .call("GET", "/nacos/v3/console/rnacos/audit?pageSize=1")
             .await;
-        let Outcome::Done(Reply { status: 200, body }) = &answer else {
-            anyhow::bail!("failed to read the audit log: {answer:?}");
+        let Outcome::Done(Reply { status: 200, body }) = &response else {
+            anyhow::bail!("failed to read the audit log: {response:?}");
         };
         let page: serde_json::Value = serde_json::from_str(body)?;
         let at_ms = page["data"]["items"][0]["atMs"]
@@ -344,13 +344,13 @@ impl YearSimulation {
     }
 }
 
-fn key((kind, number): Config) -> String {
+fn key((kind, number): ConfigId) -> String {
     format!("{kind:?}.{number}")
 }
 
 /// Returns the disk usage of a directory in bytes, including deleted files that process `pid` still has open.
 fn disk_usage(dir: &Path, pid: u32) -> io::Result<u64> {
-    let mut files: Vec<fs::Metadata> = entries(dir)?.into_iter().map(|(_, metadata)| metadata).collect();
+    let mut files: Vec<fs::Metadata> = list_recursively(dir)?.into_iter().map(|(_, metadata)| metadata).collect();
     for descriptor in fs::read_dir(format!("/proc/{pid}/fd"))? {
         let link = descriptor?.path();
         if ignore_not_found(fs::read_link(&link))?.is_some_and(|path| path.starts_with(dir)) {

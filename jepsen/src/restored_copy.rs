@@ -112,7 +112,7 @@ async fn count_missing_writes(cluster: &Cluster) -> Option<usize> {
 /// Returns the alert line from `cluster status` if any node reports diverged or lost data.
 async fn data_loss_alert(server: &Path, cluster: &Cluster) -> Option<String> {
     for node in &cluster.nodes {
-        let output = status(server, node).await.unwrap_or_default();
+        let output = cluster_status_problem(server, node).await.unwrap_or_default();
         let line = output.lines().find(|line| {
             let words = ["differ", "lost", "outdated copy", "conflict"];
             line.starts_with('!') && words.iter().any(|word| line.contains(word))
@@ -125,7 +125,7 @@ async fn data_loss_alert(server: &Path, cluster: &Cluster) -> Option<String> {
 }
 
 /// Output of `rnacos cluster status` through this node; `None` if it reports no problem.
-async fn status(server: &Path, node: &Node) -> Option<String> {
+async fn cluster_status_problem(server: &Path, node: &Node) -> Option<String> {
     let mut command = Command::new(server);
     command.args(["cluster", "status", "--at", &node.spec.advertised]);
     // The host's environment must not affect the run.

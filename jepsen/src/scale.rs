@@ -80,11 +80,11 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
         let mut gone = cluster.nodes.pop().context("no node left to remove")?;
         let ended = wait_for_exit(&mut gone).await?;
         report.require(
-            ended.code == Some(1) && ended.said.contains("was removed from the cluster"),
+            ended.code == Some(1) && ended.output.contains("was removed from the cluster"),
             || {
                 format!(
                     "node {id} was removed and exited with {:?}: {}",
-                    ended.code, ended.said
+                    ended.code, ended.output
                 )
             },
         );
@@ -122,13 +122,13 @@ async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Re
     cluster.nodes[place].kill()?;
     std::fs::remove_dir_all(&cluster.nodes[place].spec.data)?;
     cluster.nodes[place].start()?;
-    let refused = wait_for_exit(&mut cluster.nodes[place]).await?;
+    let rejected = wait_for_exit(&mut cluster.nodes[place]).await?;
     report.require(
-        refused.said.contains(&format!("rnacos cluster remove {id}")),
+        rejected.output.contains(&format!("rnacos cluster remove {id}")),
         || {
             format!(
                 "node {id}, started without its data, exited with {:?}: {}",
-                refused.code, refused.said
+                rejected.code, rejected.output
             )
         },
     );
@@ -146,29 +146,29 @@ async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Re
 /// Exit status of a process that exited on its own.
 struct ProcessExit {
     code: Option<i32>,
-    said: String,
+    output: String,
 }
 
 async fn wait_for_exit(node: &mut Node) -> anyhow::Result<ProcessExit> {
     let deadline = Instant::now() + REMOVAL_TIMEOUT;
     loop {
-        let said = node.output();
+        let output = node.output();
         if let Some(status) = node.exit_status()? {
             // The last lines of output may arrive after the process has exited.
-            let said = if node.output().is_empty() {
-                said
+            let output = if node.output().is_empty() {
+                output
             } else {
                 node.output()
             };
             node.wait_for_exit(Duration::ZERO).await?;
             return Ok(ProcessExit {
                 code: status.code(),
-                said,
+                output,
             });
         }
         if Instant::now() > deadline {
             node.kill()?;
-            return Ok(ProcessExit { code: None, said });
+            return Ok(ProcessExit { code: None, output });
         }
         tokio::time::sleep(crate::node::POLL_INTERVAL).await;
     }

@@ -70,11 +70,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
             ]);
         }
     }
-    let mut cluster = Cluster::form(specs).await?;
-    let mut dice = SeededRng::new(plan.seed);
+    let mut cluster = Cluster::bootstrap(specs).await?;
+    let mut rng = SeededRng::new(plan.seed);
     let mut moments = Vec::new();
     for round in 1..=plan.count {
-        match kill_at_scheduled_time(&mut cluster, &offsets, round, &mut dice).await {
+        match kill_at_scheduled_time(&mut cluster, &offsets, round, &mut rng).await {
             Ok((at, reported)) => {
                 log_progress(format!("kill {round} of {}: {reported}", plan.count));
                 moments.push(i64::try_from(at.as_millis())?);
@@ -93,7 +93,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
     for address in cluster.addresses() {
         let mut client = Client::new(address, Duration::from_secs(5));
         for round in 1..=killed {
-            let (key, wanted) = (name(round), Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())));
+            let (key, wanted) = (round_data_id(round), Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())));
             let (text, times) = (client.get(&key, true).await, client.write_count(&key).await);
             if text != wanted || times != Outcome::Done(2) {
                 report.add_violation(format!("{address}: {key} is {text:?}, with {times:?} changes"));
@@ -114,7 +114,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
 async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Report) -> anyhow::Result<()> {
     let mut by_next = 0;
     for (at_ms, round) in moments.iter().zip(1..) {
-        let published_ms = publish_time_ms(client, &name(round)).await?;
+        let published_ms = publish_time_ms(client, &round_data_id(round)).await?;
         by_next += usize::from(published_ms - at_ms > FAILOVER_THRESHOLD_MS);
     }
     report.add_measurement("published by the next leader", by_next);
@@ -136,7 +136,7 @@ async fn publish_time_ms(client: &mut Client, key: &str) -> anyhow::Result<i64> 
     published.with_context(|| format!("{key} is missing from the audit log: {body}"))
 }
 
-fn name(round: usize) -> String {
+fn round_data_id(round: usize) -> String {
     format!("planned-{round}")
 }
 
@@ -144,9 +144,9 @@ async fn kill_at_scheduled_time(
     cluster: &mut Cluster,
     offsets: &[Duration],
     round: usize,
-    dice: &mut SeededRng,
+    rng: &mut SeededRng,
 ) -> anyhow::Result<(Duration, String)> {
-    let (key, leader) = (name(round), cluster.wait_for_leader(HEAL_TIMEOUT).await?);
+    let (key, leader) = (round_data_id(round), cluster.wait_for_leader(HEAL_TIMEOUT).await?);
     let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
     let published = client.publish(&key, INITIAL_CONTENT).await;
     anyhow::ensure!(
@@ -156,7 +156,7 @@ async fn kill_at_scheduled_time(
     let (now, moment) = (SystemTime::now(), Instant::now() + SCHEDULE_DELAY);
     let at = now.duration_since(UNIX_EPOCH)? + SCHEDULE_DELAY + offsets[leader];
     schedule_change(&mut client, &key, at).await?;
-    let around_ms = dice.next_in_range(0, 2 * KILL_JITTER_MS);
+    let around_ms = rng.next_in_range(0, 2 * KILL_JITTER_MS);
     tokio::time::sleep_until(
         moment + Duration::from_millis(around_ms) - Duration::from_millis(KILL_JITTER_MS),
     )

@@ -33,7 +33,7 @@ pub struct Event {
 
 /// A running SDK. It is killed when this is dropped.
 #[derive(Debug)]
-pub struct Sdk {
+pub struct SdkProcess {
     /// One of [`SDKS`].
     pub name: &'static str,
     child: Child,
@@ -48,9 +48,9 @@ struct Inbox {
     events: Vec<Event>,
 }
 
-impl Sdk {
+impl SdkProcess {
     /// Starts the SDK with this name. `built` is the directory of the built SDKs.
-    pub fn start(name: &'static str, built: &Path, home: &Path) -> anyhow::Result<Sdk> {
+    pub fn start(name: &'static str, built: &Path, home: &Path) -> anyhow::Result<SdkProcess> {
         let directory = built
             .join(name)
             .canonicalize()
@@ -71,7 +71,7 @@ impl Sdk {
         let inbox = Arc::default();
         let receiver = Arc::clone(&inbox);
         std::thread::spawn(move || read_sdk_output(output, &receiver));
-        Ok(Sdk {
+        Ok(SdkProcess {
             name,
             child,
             input: Mutex::new(input),
@@ -81,7 +81,7 @@ impl Sdk {
 
     /// Sends a command to the client with this name, and returns the SDK's result. Calls may run concurrently.
     pub async fn call(&self, client: &str, mut command: Value) -> anyhow::Result<Value> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         {
             let mut inbox = lock(&self.inbox);
             inbox.last_id += 1;
@@ -91,16 +91,16 @@ impl Sdk {
                 (id.into(), client.into(), 3_000.into());
         }
         writeln!(lock(&self.input), "{command}")?;
-        let mut answer = timeout(COMMAND_TIMEOUT, answer)
+        let mut response = timeout(COMMAND_TIMEOUT, response)
             .await?
             .context("the SDK has exited")?;
         anyhow::ensure!(
-            answer.get("error").is_none(),
+            response.get("error").is_none(),
             "{}: {}",
             command["op"],
-            answer["error"]
+            response["error"]
         );
-        Ok(answer["ok"].take())
+        Ok(response["ok"].take())
     }
 
     /// Creates a client for these servers. `options` contains additional command fields, such as credentials.
@@ -121,7 +121,7 @@ impl Sdk {
     }
 }
 
-impl Drop for Sdk {
+impl Drop for SdkProcess {
     fn drop(&mut self) {
         // Fails if the program has exited already.
         drop(self.child.kill().and_then(|()| self.child.wait()));

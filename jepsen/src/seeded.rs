@@ -23,9 +23,9 @@ pub struct Bug {
     /// Value of `SEEDED_BUG`.
     pub name: &'static str,
     /// Description of the wrong behaviour.
-    pub what: &'static str,
+    pub description: &'static str,
     /// Scenario that must find the bug.
-    pub finder: DetectingScenario,
+    pub scenario: DetectingScenario,
     /// Faults that reveal the bug. Runs are limited to these to save time; ordinary runs include them, too.
     pub faults: &'static [FaultGroup],
 }
@@ -43,56 +43,56 @@ pub enum DetectingScenario {
 pub const BUGS: [Bug; 9] = [
     Bug {
         name: "stale-read",
-        what: "a node serves linearizable reads from local state, without contacting the leader",
-        finder: DetectingScenario::Chaos,
+        description: "a node serves linearizable reads from local state, without contacting the leader",
+        scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
     Bug {
         name: "lost-ack",
-        what: "a leader acknowledges entries that are appended but not committed",
-        finder: DetectingScenario::Chaos,
+        description: "a leader acknowledges entries that are appended but not committed",
+        scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
     Bug {
         name: "double-apply",
-        what: "a retried operation is applied twice",
-        finder: DetectingScenario::Chaos,
+        description: "a retried operation is applied twice",
+        scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
     Bug {
         name: "unsynced-ack",
-        what: "followers acknowledge, and a leader counts its own copy, before fsync",
-        finder: DetectingScenario::Chaos,
+        description: "followers acknowledge, and a leader counts its own copy, before fsync",
+        scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Power],
     },
     Bug {
         name: "applied-apart",
-        what: "a node stores a different publish time than the other nodes: only the state digests reveal it",
-        finder: DetectingScenario::Chaos,
+        description: "a node stores a different publish time than the other nodes: only the state digests reveal it",
+        scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill],
     },
     Bug {
         name: "no-grace",
-        what: "the instances of a failed node are dropped immediately",
-        finder: DetectingScenario::Naming,
+        description: "the instances of a failed node are dropped immediately",
+        scenario: DetectingScenario::Naming,
         faults: &[FaultGroup::Kill],
     },
     Bug {
         name: "empty-at-once",
-        what: "a starting node serves instance lists before it has loaded any instances",
-        finder: DetectingScenario::Naming,
+        description: "a starting node serves instance lists before it has loaded any instances",
+        scenario: DetectingScenario::Naming,
         faults: &[FaultGroup::Kill],
     },
     Bug {
         name: "not-deregistered",
-        what: "deregistration reports success but does nothing",
-        finder: DetectingScenario::Naming,
+        description: "deregistration reports success but does nothing",
+        scenario: DetectingScenario::Naming,
         faults: &[],
     },
     Bug {
         name: "never-told",
-        what: "subscribers are not notified of changes",
-        finder: DetectingScenario::Naming,
+        description: "subscribers are not notified of changes",
+        scenario: DetectingScenario::Naming,
         faults: &[],
     },
 ];
@@ -137,7 +137,7 @@ async fn detect_bug(
 ) -> anyhow::Result<()> {
     for run in 1..=plan.runs {
         let seed = plan.first_seed + run - 1;
-        log_progress(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.what));
+        log_progress(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.description));
         let name = format!("{}-{seed}", bug.name);
         let found = run_once(
             bug,
@@ -181,7 +181,7 @@ async fn run_once(
     seed: u64,
 ) -> anyhow::Result<Report> {
     let environment = vec![("SEEDED_BUG".to_owned(), bug.name.to_owned())];
-    if bug.finder == DetectingScenario::Naming {
+    if bug.scenario == DetectingScenario::Naming {
         let one = naming::Plan {
             seed,
             duration: plan.duration,
@@ -189,8 +189,8 @@ async fn run_once(
             faults: bug.faults.to_vec(),
             network: plan.network,
             limits: ChaosTimeouts::default(),
-            patience: 1,
-            rest: Duration::ZERO,
+            timeout_multiplier: 1,
+            stability_period: Duration::ZERO,
             environment,
         };
         return naming::run(server, directory, output, &one).await;

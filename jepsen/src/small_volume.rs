@@ -101,7 +101,7 @@ async fn fill_and_empty(
             sleep(Duration::from_secs(3)).await;
         }
         for number in 0..count {
-            let removed = client.remove(&name(number)).await;
+            let removed = client.remove(&data_id(number)).await;
             anyhow::ensure!(
                 removed.is_done(),
                 "round {round}, delete {number} of {count}: {removed:?}"
@@ -135,7 +135,7 @@ async fn fill_and_empty(
     Ok(fitted)
 }
 
-fn name(number: usize) -> String {
+fn data_id(number: usize) -> String {
     format!("small.{number}")
 }
 
@@ -147,9 +147,9 @@ fn content(round: usize, number: usize) -> String {
 async fn fill(client: &mut Client, round: usize) -> anyhow::Result<usize> {
     let mut number = 0;
     loop {
-        match client.publish(&name(number), &content(round, number)).await {
+        match client.publish(&data_id(number), &content(round, number)).await {
             Outcome::Done(()) => number += 1,
-            Outcome::Refused(why) if why.contains("disk") => return Ok(number),
+            Outcome::Refused(reason) if reason.contains("disk") => return Ok(number),
             other => anyhow::bail!("round {round}, write {number}: {other:?}"),
         }
     }
@@ -160,7 +160,7 @@ async fn check_written_configs(client: &mut Client, round: usize, count: usize) 
     let started = Instant::now();
     for number in (0..count).step_by(count.div_ceil(20)).chain([count - 1]) {
         loop {
-            let read = client.get(&name(number), true).await;
+            let read = client.get(&data_id(number), true).await;
             if read == Outcome::Done(Some(content(round, number))) {
                 break;
             }

@@ -34,7 +34,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     let mut report = Report::new("old-folders");
     let specs = Cluster::specs(server, 3, scratch.path())?;
     let mut stranger = foreign_cluster_node(server, &specs, scratch.path()).await?;
-    let mut cluster = Cluster::form(specs).await?;
+    let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
 
     let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
@@ -51,7 +51,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
 
     let survivor = [cluster.nodes[0].spec.address()];
     for place in [1, 2] {
-        let watch = LatencyWatch::start(&ledger, &survivor);
+        let watch = WriteLatencyMonitor::start(&ledger, &survivor);
         cluster.nodes[place].start()?;
         let reported = wait_for_log(&mut cluster.nodes[place], "has left cluster").await;
         report.require(reported, || {
@@ -65,7 +65,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
             .await;
         cluster.nodes[place].kill()?;
     }
-    let watch = LatencyWatch::start(&ledger, &survivor);
+    let watch = WriteLatencyMonitor::start(&ledger, &survivor);
     stranger.start()?;
     let reported = wait_for_log(&mut stranger, "belongs to cluster").await;
     report.require(reported, || {
@@ -184,7 +184,7 @@ async fn run_duplicate_node(
     cluster.nodes[2].start()?;
     cluster.nodes[2].wait_until_writable(START_TIMEOUT).await?;
     let mut copy = Node::new(spec);
-    let watch = LatencyWatch::start(ledger, &cluster.addresses());
+    let watch = WriteLatencyMonitor::start(ledger, &cluster.addresses());
     copy.start()?;
     let reported = wait_for_log(&mut copy, "another process is running as node 3").await;
     report.require(reported, || {
@@ -199,15 +199,15 @@ async fn run_duplicate_node(
 }
 
 /// Writers that record the slowest acknowledgement.
-struct LatencyWatch {
+struct WriteLatencyMonitor {
     writers: Writers,
     ledger: Arc<Ledger>,
     slowest: tokio::task::JoinHandle<()>,
     gap: Arc<std::sync::Mutex<Duration>>,
 }
 
-impl LatencyWatch {
-    fn start(ledger: &Arc<Ledger>, addresses: &[std::net::SocketAddr]) -> LatencyWatch {
+impl WriteLatencyMonitor {
+    fn start(ledger: &Arc<Ledger>, addresses: &[std::net::SocketAddr]) -> WriteLatencyMonitor {
         let gap = Arc::new(std::sync::Mutex::new(Duration::ZERO));
         let (counted, longest) = (Arc::clone(ledger), Arc::clone(&gap));
         let slowest = tokio::spawn(async move {
@@ -224,7 +224,7 @@ impl LatencyWatch {
             }
         });
         let writers = Writers::start(ledger, addresses, WRITERS, RATE);
-        LatencyWatch {
+        WriteLatencyMonitor {
             writers,
             ledger: Arc::clone(ledger),
             slowest,

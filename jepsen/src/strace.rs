@@ -6,7 +6,7 @@ use std::process::Command;
 
 /// A completed system call.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Call {
+pub struct Syscall {
     /// ID of the calling thread.
     pub thread: u32,
     /// Name of the system call.
@@ -35,7 +35,7 @@ pub fn is_available() -> bool {
 /// The kernel filters out all other calls (`--seccomp-bpf`), so counting syncs hardly slows down the server.
 /// `arguments` limits the bytes of written data in the output.
 #[must_use]
-pub fn wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsString> {
+pub fn tracing_wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsString> {
     let mut words: Vec<OsString> = ["strace", "-f", "--seccomp-bpf", "-ttt", "-T", "-y", "-s"]
         .map(Into::into)
         .into();
@@ -105,7 +105,7 @@ pub fn was_injected(text: &str) -> bool {
 
 /// Parses the output of strace. Skips process exits, signals, and an incomplete last line.
 #[must_use]
-pub fn parse(text: &str) -> Vec<Call> {
+pub fn parse(text: &str) -> Vec<Syscall> {
     let mut started: Vec<(&str, &str, f64)> = Vec::new();
     let mut calls = Vec::new();
     for line in text.lines() {
@@ -133,7 +133,7 @@ pub fn parse(text: &str) -> Vec<Call> {
 }
 
 /// Parses a line of the form `name(arguments) = value <duration>`.
-fn parse_call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
+fn parse_call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> Option<Syscall> {
     let (name, rest) = text.split_once('(')?;
     let (arguments, result) = rest.rsplit_once(") = ").or_else(|| rest.rsplit_once(')'))?;
     let result = result.trim_start_matches([' ', '=']);
@@ -143,7 +143,7 @@ fn parse_call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> O
     // A resumed call is logged at its return. The duration, if given, is that of the whole call.
     let returned = duration.map(|duration| entered + duration).or(resumed)?;
     let succeeded = result.starts_with(|first: char| first.is_ascii_digit());
-    Some(Call {
+    Some(Syscall {
         thread: thread.parse().ok()?,
         name: name.to_owned(),
         arguments: arguments.to_owned(),

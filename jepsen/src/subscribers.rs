@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, parse_success};
+use loadtest::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success};
 use loadtest::naming::{GROUP, REGISTER, Registration};
 use proto::nacos::Message as _;
 use proto::nacos::naming::{
@@ -30,26 +30,26 @@ const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The running clients.
 pub struct Subscribers {
-    shared: Arc<Shared>,
+    shared: Arc<SubscriberState>,
     clients: Vec<JoinHandle<()>>,
 }
 
-struct Shared {
+struct SubscriberState {
     addresses: Vec<SocketAddr>,
     stop: AtomicBool,
     /// True once all clients have registered. From then on, an empty instance list is an error.
-    all_there: AtomicBool,
+    all_registered: AtomicBool,
     registered: AtomicUsize,
     reconnected: AtomicUsize,
     lists: AtomicUsize,
-    wrong: Mutex<Vec<String>>,
+    errors: Mutex<Vec<String>>,
 }
 
-impl Shared {
+impl SubscriberState {
     fn check_list(&self, client: u32, hosts: usize, from: &str) {
         self.lists.fetch_add(1, Relaxed);
-        if hosts == 0 && self.all_there.load(Relaxed) {
-            let mut wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
+        if hosts == 0 && self.all_registered.load(Relaxed) {
+            let mut wrong = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
             wrong.push(format!("client {client} received an empty list via {from}"));
         }
     }
@@ -61,14 +61,14 @@ impl Subscribers {
     /// # Errors
     /// Fails if not all clients register in time.
     pub async fn start(addresses: &[SocketAddr], count: u32) -> anyhow::Result<Subscribers> {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SubscriberState {
             addresses: addresses.to_vec(),
             stop: AtomicBool::new(false),
-            all_there: AtomicBool::new(false),
+            all_registered: AtomicBool::new(false),
             registered: AtomicUsize::new(0),
             reconnected: AtomicUsize::new(0),
             lists: AtomicUsize::new(0),
-            wrong: Mutex::default(),
+            errors: Mutex::default(),
         });
         let client = |number| tokio::spawn(run(Arc::clone(&shared), number));
         let clients: Vec<_> = (0..count).map(client).collect();
@@ -81,7 +81,7 @@ impl Subscribers {
             );
             sleep(POLL_INTERVAL).await;
         }
-        shared.all_there.store(true, Relaxed);
+        shared.all_registered.store(true, Relaxed);
         Ok(Subscribers { shared, clients })
     }
 
@@ -93,9 +93,9 @@ impl Subscribers {
         let services = (self.clients.len() as u32).div_ceil(INSTANCES_PER_SERVICE);
         for address in &self.shared.addresses {
             let started = Instant::now();
-            while let Err(why) = check_all_listed(*address, self.clients.len(), services).await {
+            while let Err(reason) = check_all_listed(*address, self.clients.len(), services).await {
                 if started.elapsed() > CONVERGENCE_TIMEOUT {
-                    report.add_violation(format!("{address} at the end: {why}"));
+                    report.add_violation(format!("{address} at the end: {reason}"));
                     break;
                 }
                 sleep(POLL_INTERVAL).await;
@@ -105,7 +105,7 @@ impl Subscribers {
         for client in self.clients {
             client.abort();
         }
-        let wrong = std::mem::take(&mut *self.shared.wrong.lock().unwrap_or_else(PoisonError::into_inner));
+        let wrong = std::mem::take(&mut *self.shared.errors.lock().unwrap_or_else(PoisonError::into_inner));
         wrong.into_iter().for_each(|what| report.add_violation(what));
         report.add_measurement("lists received by gRPC clients", self.shared.lists.load(Relaxed));
         report.add_measurement("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
@@ -116,7 +116,7 @@ fn client_service_name(client: u32) -> String {
     format!("upgrade.{}", client / INSTANCES_PER_SERVICE)
 }
 
-fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
+fn subscribe_request(service: &str) -> SubscribeServiceRequest<'_> {
     SubscribeServiceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),
@@ -126,7 +126,7 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
 }
 
 async fn check_all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result<(), String> {
-    let opened = timeout(CALL_TIMEOUT, Sdk::open(grpc_address(address), ignore_pushes())).await;
+    let opened = timeout(CALL_TIMEOUT, SdkClient::open(grpc_address(address), ignore_pushes())).await;
     let mut sdk = opened
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
@@ -142,16 +142,16 @@ async fn check_all_listed(address: SocketAddr, wanted: usize, services: u32) -> 
 }
 
 /// Subscribes and returns the number of instances in the response.
-async fn subscribe(sdk: &mut Sdk, service: &str) -> Result<usize, String> {
-    let answer = timeout(CALL_TIMEOUT, sdk.send_request(&subscription(service))).await;
-    let answer = answer
+async fn subscribe(sdk: &mut SdkClient, service: &str) -> Result<usize, String> {
+    let response = timeout(CALL_TIMEOUT, sdk.send_request(&subscribe_request(service))).await;
+    let response = response
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
-    let list = parse_success::<SubscribeServiceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
+    let list = parse_success::<SubscribeServiceResponse<'_>>(&response).map_err(|error| error.to_string())?;
     Ok(list.service_info.map_or(0, |info| info.hosts.len()))
 }
 
-async fn run(shared: Arc<Shared>, number: u32) {
+async fn run(shared: Arc<SubscriberState>, number: u32) {
     let (mut node, mut is_first) = (number as usize, true);
     while !shared.stop.load(Relaxed) {
         node = (node + 1) % shared.addresses.len();
@@ -168,15 +168,15 @@ async fn run(shared: Arc<Shared>, number: u32) {
         is_first = false;
         loop {
             sleep(HEALTH_CHECK_INTERVAL).await;
-            let answer = timeout(CALL_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
-            if !matches!(answer, Ok(Ok(_))) || !sdk.is_usable() {
+            let response = timeout(CALL_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
+            if !matches!(response, Ok(Ok(_))) || !sdk.is_usable() {
                 break;
             }
         }
     }
 }
 
-async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, String> {
+async fn connect(shared: &Arc<SubscriberState>, number: u32, node: usize) -> Result<SdkClient, String> {
     let reported = Arc::clone(shared);
     let on_push: PushHandler = Arc::new(move |push| {
         if push.type_name() == NotifySubscriberRequest::TYPE
@@ -187,7 +187,7 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
     });
     let opened = timeout(
         CALL_TIMEOUT,
-        Sdk::open(grpc_address(shared.addresses[node]), on_push),
+        SdkClient::open(grpc_address(shared.addresses[node]), on_push),
     )
     .await;
     let mut sdk = opened
@@ -199,15 +199,15 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
         instance: number,
         metadata: "",
     };
-    let answer = timeout(
+    let response = timeout(
         CALL_TIMEOUT,
-        sdk.send_request(&registration.message(REGISTER, &[])),
+        sdk.send_request(&registration.grpc_request(REGISTER, &[])),
     )
     .await;
-    let answer = answer
+    let response = response
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
-    parse_success::<InstanceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
+    parse_success::<InstanceResponse<'_>>(&response).map_err(|error| error.to_string())?;
     let hosts = subscribe(&mut sdk, &service).await?;
     shared.check_list(number, hosts, "subscribing");
     Ok(sdk)

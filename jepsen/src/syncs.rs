@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::api::{Client, Outcome};
 use crate::cluster::Cluster;
-use crate::strace::{self, Call};
+use crate::strace::{self, Syscall};
 use crate::verdict::{Report, log_progress};
 
 /// Number of writes that are traced one by one.
@@ -54,13 +54,13 @@ async fn start_traced_cluster(
     let mut files = Vec::new();
     for spec in &mut specs {
         let file = spec.directory.join("calls.strace");
-        spec.wrapper = strace::wrapper(calls, 48, &file);
+        spec.wrapper = strace::tracing_wrapper(calls, 48, &file);
         files.push(file);
     }
-    Ok((Cluster::form(specs).await?, files))
+    Ok((Cluster::bootstrap(specs).await?, files))
 }
 
-fn now() -> f64 {
+fn unix_time_secs() -> f64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default()
@@ -69,16 +69,16 @@ fn now() -> f64 {
 
 /// Counts the log syncs that completed within a period, excluding syncs of the state and of the file that records the
 /// fsync position.
-fn count_log_syncs(calls: &[Call], from: f64, to: f64) -> usize {
-    let within = |call: &&Call| call.entered >= from && call.returned <= to;
+fn count_log_syncs(calls: &[Syscall], from: f64, to: f64) -> usize {
+    let within = |call: &&Syscall| call.entered >= from && call.returned <= to;
     calls.iter().filter(is_log_sync).filter(within).count()
 }
 
-fn is_log_sync(call: &&Call) -> bool {
+fn is_log_sync(call: &&Syscall) -> bool {
     matches!(call.name.as_str(), "fdatasync" | "fsync") && call.succeeded && call.arguments.contains("/wal/")
 }
 
-fn is_response(call: &&Call) -> bool {
+fn is_response(call: &&Syscall) -> bool {
     call.arguments.contains("HTTP/1.1 200")
 }
 
@@ -90,28 +90,28 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
     for number in 0..TRACED_WRITES {
         let node = number % addresses.len();
         let mut client = Client::new(addresses[node], Duration::from_secs(10));
-        let sent = now();
+        let sent = unix_time_secs();
         let outcome = client.publish(&format!("sync.{number}"), "followed").await;
         if outcome == Outcome::Done(()) {
-            writes.push((node, sent, now()));
+            writes.push((node, sent, unix_time_secs()));
         }
         // The pause ensures that no write shares a sync with another one.
         sleep(Duration::from_millis(30)).await;
     }
     // strace writes its lines with a delay. Its files are complete once the servers have exited.
     drop(cluster);
-    let calls: Vec<Vec<Call>> = files
+    let calls: Vec<Vec<Syscall>> = files
         .iter()
         .map(|file| read_calls(file))
         .collect::<Result<_, _>>()?;
     let mut on_majority = 0;
     let mut fewest = usize::MAX;
     for (node, sent, received) in &writes {
-        let answer = calls[*node]
+        let response = calls[*node]
             .iter()
             .filter(is_response)
             .find(|call| call.entered >= *sent && call.entered <= *received);
-        let Some(answer) = answer else {
+        let Some(response) = response else {
             report.mark_inconclusive(format!(
                 "the response sent by node {} is not in its trace",
                 node + 1
@@ -120,7 +120,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
         };
         let synced = calls
             .iter()
-            .filter(|calls| count_log_syncs(calls, *sent, answer.entered) > 0)
+            .filter(|calls| count_log_syncs(calls, *sent, response.entered) > 0)
             .count();
         fewest = fewest.min(synced);
         if synced * 2 > calls.len() {
@@ -160,9 +160,9 @@ async fn count_writes_per_sync(
     let leader = cluster.leader().await.context("no leader")?;
     let mut runs = Vec::new();
     for clients in CLIENTS {
-        let from = now();
+        let from = unix_time_secs();
         let figures = loadtest::run::run(load_plan(&cluster, clients)).await?;
-        runs.push((clients, figures, from, now()));
+        runs.push((clients, figures, from, unix_time_secs()));
     }
     drop(cluster);
     let calls = read_calls(&files[leader])?;
@@ -192,7 +192,7 @@ fn load_plan(cluster: &Cluster, clients: usize) -> Plan {
     Plan {
         name: "syncs".to_owned(),
         addresses: cluster.addresses().iter().map(ToString::to_string).collect(),
-        work: Workload::Write,
+        workload: Workload::Write,
         connections: clients,
         duration: MEASUREMENT_DURATION,
         warm_up: Duration::ZERO,
@@ -206,7 +206,7 @@ fn load_plan(cluster: &Cluster, clients: usize) -> Plan {
     }
 }
 
-fn read_calls(file: &Path) -> anyhow::Result<Vec<Call>> {
+fn read_calls(file: &Path) -> anyhow::Result<Vec<Syscall>> {
     let bytes = std::fs::read(file).with_context(|| format!("failed to read {}", file.display()))?;
     Ok(strace::parse(&String::from_utf8_lossy(&bytes)))
 }

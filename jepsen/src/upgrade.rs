@@ -55,9 +55,9 @@ pub struct Plan {
     /// Number of clients that keep an instance registered over gRPC and subscribe to its service.
     pub clients: u32,
     /// Duration of the load between two node replacements.
-    pub between: Duration,
+    pub interval: Duration,
     /// Multiplier for request timeouts on slow machines.
-    pub patience: u32,
+    pub timeout_multiplier: u32,
 }
 
 /// Replaces every node three times: with the new version, with the old one, and with the new one again.
@@ -67,7 +67,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let load = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
-    let users = RetryingClients::start(&addresses, plan.patience);
+    let users = RetryingClients::start(&addresses, plan.timeout_multiplier);
     let subscribers = Subscribers::start(&addresses, plan.clients).await?;
     let mut replacements = Durations::default();
     let ways = [
@@ -77,7 +77,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     ];
     for (name, binary, setting) in ways {
         for node in &mut cluster.nodes {
-            sleep(plan.between).await;
+            sleep(plan.interval).await;
             let started = Instant::now();
             if let Err(error) = replace_binary(node, binary, setting).await {
                 report.add_violation(format!("{name}: {error:#}"));
@@ -132,9 +132,9 @@ pub(crate) async fn replace_binary(
 /// Results of the clients.
 #[derive(Debug, Default)]
 struct ClientResults {
-    answers: Durations,
-    told: Durations,
-    wrong: Vec<String>,
+    latencies: Durations,
+    notification_delays: Durations,
+    errors: Vec<String>,
 }
 
 impl ClientResults {
@@ -149,67 +149,67 @@ type AcknowledgedChanges = Mutex<BTreeMap<u64, Instant>>;
 /// Clients and listeners that retry failed requests on the next node.
 struct RetryingClients {
     stop: Arc<AtomicBool>,
-    notes: Arc<Mutex<ClientResults>>,
+    results: Arc<Mutex<ClientResults>>,
     changes: Arc<AcknowledgedChanges>,
-    heard: Vec<Arc<AtomicU64>>,
-    patience: u32,
-    changer: JoinHandle<()>,
+    last_received: Vec<Arc<AtomicU64>>,
+    timeout_multiplier: u32,
+    publisher: JoinHandle<()>,
     listeners: Vec<JoinHandle<()>>,
 }
 
 impl RetryingClients {
-    fn start(addresses: &[SocketAddr], patience: u32) -> RetryingClients {
-        let (stop, notes) = (
+    fn start(addresses: &[SocketAddr], timeout_multiplier: u32) -> RetryingClients {
+        let (stop, results) = (
             Arc::<AtomicBool>::default(),
             Arc::<Mutex<ClientResults>>::default(),
         );
         let changes = Arc::<AcknowledgedChanges>::default();
         let changer = ConfigPublisher {
-            clients: clients(addresses, RETRY_WINDOW * patience),
-            patience: RETRY_WINDOW * patience,
-            notes: Arc::clone(&notes),
+            clients: clients(addresses, RETRY_WINDOW * timeout_multiplier),
+            timeout: RETRY_WINDOW * timeout_multiplier,
+            results: Arc::clone(&results),
             changes: Arc::clone(&changes),
             stop: Arc::clone(&stop),
         };
-        let heard: Vec<Arc<AtomicU64>> = addresses.iter().map(|_| Arc::default()).collect();
-        let listeners = heard.iter().enumerate().map(|(first, heard)| {
+        let last_received: Vec<Arc<AtomicU64>> = addresses.iter().map(|_| Arc::default()).collect();
+        let listeners = last_received.iter().enumerate().map(|(first, last_received)| {
             let listener = Listener {
                 clients: clients(addresses, POLL_HOLD_TIME + RETRY_WINDOW),
                 node: first,
-                heard: Arc::clone(heard),
-                told_within: NOTIFICATION_TIMEOUT * patience,
-                notes: Arc::clone(&notes),
+                last_received: Arc::clone(last_received),
+                notification_timeout: NOTIFICATION_TIMEOUT * timeout_multiplier,
+                results: Arc::clone(&results),
                 changes: Arc::clone(&changes),
             };
             tokio::spawn(listener.run())
         });
         RetryingClients {
             listeners: listeners.collect(),
-            changer: tokio::spawn(changer.run()),
+            publisher: tokio::spawn(changer.run()),
             stop,
-            notes,
+            results,
             changes,
-            heard,
-            patience,
+            last_received,
+            timeout_multiplier,
         }
     }
 
     /// Stops the changes, waits until every listener has received the last one, and adds the results to the report.
     async fn stop(self, report: &mut Report) {
         self.stop.store(true, Ordering::Relaxed);
-        if let Err(error) = self.changer.await {
+        if let Err(error) = self.publisher.await {
             report.mark_inconclusive(format!("the writing client failed: {error}"));
         }
         let last = {
             let changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
             changes.keys().next_back().copied().unwrap_or(0)
         };
-        let deadline = Instant::now() + NOTIFICATION_TIMEOUT * self.patience;
+        let deadline = Instant::now() + NOTIFICATION_TIMEOUT * self.timeout_multiplier;
         let knows = |heard: &Arc<AtomicU64>| heard.load(Ordering::Relaxed) >= last;
-        while !self.heard.iter().all(knows) && Instant::now() < deadline {
+        while !self.last_received.iter().all(knows) && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
-        for (number, heard) in self.heard.iter().enumerate() {
+        for (number, heard) in self.last_received.iter().enumerate() {
             if !knows(heard) {
                 let heard = heard.load(Ordering::Relaxed);
                 report.add_violation(format!(
@@ -220,15 +220,15 @@ impl RetryingClients {
         for listener in self.listeners {
             listener.abort();
         }
-        let notes = std::mem::take(&mut *self.notes.lock().unwrap_or_else(PoisonError::into_inner));
+        let notes = std::mem::take(&mut *self.results.lock().unwrap_or_else(PoisonError::into_inner));
         notes
-            .wrong
+            .errors
             .into_iter()
             .for_each(|what| report.add_violation(what));
-        report.add_measurement("write and read latency, including retries", &notes.answers);
-        report.add_measurement("from a change to its listeners", &notes.told);
+        report.add_measurement("write and read latency, including retries", &notes.latencies);
+        report.add_measurement("from a change to its listeners", &notes.notification_delays);
         report.require(last > 0, || "no change was acknowledged".to_owned());
-        report.require(notes.told.count() > 0, || {
+        report.require(notes.notification_delays.count() > 0, || {
             "no listener was notified of a change".to_owned()
         });
     }
@@ -242,8 +242,8 @@ fn clients(addresses: &[SocketAddr], timeout: Duration) -> Vec<Client> {
 /// Repeatedly publishes [`WATCHED_CONFIG`] and reads it back, each on the first node that responds.
 struct ConfigPublisher {
     clients: Vec<Client>,
-    patience: Duration,
-    notes: Arc<Mutex<ClientResults>>,
+    timeout: Duration,
+    results: Arc<Mutex<ClientResults>>,
     changes: Arc<AcknowledgedChanges>,
     stop: Arc<AtomicBool>,
 }
@@ -253,7 +253,7 @@ impl ConfigPublisher {
         for number in 1_u64.. {
             // Run one more round after the stop signal, to check the nodes in their final state.
             let is_last = self.stop.load(Ordering::Relaxed);
-            self.change(number).await;
+            self.publish_and_read_back(number).await;
             if is_last {
                 return;
             }
@@ -261,7 +261,7 @@ impl ConfigPublisher {
         }
     }
 
-    async fn change(&mut self, number: u64) {
+    async fn publish_and_read_back(&mut self, number: u64) {
         let (content, started) = (number.to_string(), Instant::now());
         if self
             .request_with_failover(ConfigRequest::Write(&content))
@@ -276,11 +276,11 @@ impl ConfigPublisher {
             .unwrap_or_else(PoisonError::into_inner)
             .insert(number, acknowledged);
         let read = self.request_with_failover(ConfigRequest::Read).await;
-        ClientResults::add(&self.notes, |notes| {
-            notes.answers.add(acknowledged - started);
+        ClientResults::add(&self.results, |notes| {
+            notes.latencies.add(acknowledged - started);
             if read.as_ref().is_some_and(|read| read.as_ref() != Some(&content)) {
                 notes
-                    .wrong
+                    .errors
                     .push(format!("change {number} was acknowledged, then read as {read:?}"));
             }
         });
@@ -289,7 +289,7 @@ impl ConfigPublisher {
     /// Tries each node until one responds. Records an error if none responds in time.
     async fn request_with_failover(&mut self, ask: ConfigRequest<'_>) -> Option<Option<String>> {
         let (started, mut last) = (Instant::now(), String::new());
-        while started.elapsed() < self.patience {
+        while started.elapsed() < self.timeout {
             let client = &mut self.clients[0];
             let asked = async {
                 match ask {
@@ -299,18 +299,18 @@ impl ConfigPublisher {
                     ConfigRequest::Read => client.get(WATCHED_CONFIG, true).await,
                 }
             };
-            match tokio::time::timeout_at(started + self.patience, asked).await {
-                Ok(Outcome::Done(answer)) => return Some(answer),
-                Ok(Outcome::Refused(why) | Outcome::Unknown(why)) => last = why,
+            match tokio::time::timeout_at(started + self.timeout, asked).await {
+                Ok(Outcome::Done(response)) => return Some(response),
+                Ok(Outcome::Refused(reason) | Outcome::Unknown(reason)) => last = reason,
                 Err(_) => last.push_str("; then no response"),
             }
             self.clients.rotate_left(1);
             sleep(POLL_INTERVAL).await;
         }
-        let ms = self.patience.as_millis();
-        ClientResults::add(&self.notes, |notes| {
+        let ms = self.timeout.as_millis();
+        ClientResults::add(&self.results, |notes| {
             notes
-                .wrong
+                .errors
                 .push(format!("{ask:?} was retried for {ms} ms and failed: {last}"));
         });
         None
@@ -327,9 +327,9 @@ enum ConfigRequest<'a> {
 struct Listener {
     clients: Vec<Client>,
     node: usize,
-    heard: Arc<AtomicU64>,
-    told_within: Duration,
-    notes: Arc<Mutex<ClientResults>>,
+    last_received: Arc<AtomicU64>,
+    notification_timeout: Duration,
+    results: Arc<Mutex<ClientResults>>,
     changes: Arc<AcknowledgedChanges>,
 }
 
@@ -339,12 +339,12 @@ impl Listener {
         loop {
             let client = &mut self.clients[self.node];
             let reported = client
-                .poll([(WATCHED_CONFIG, has.as_deref())].into_iter(), POLL_HOLD_TIME)
+                .long_poll([(WATCHED_CONFIG, has.as_deref())].into_iter(), POLL_HOLD_TIME)
                 .await;
             let read = match reported {
                 Outcome::Done(keys) if keys.is_empty() => continue,
                 Outcome::Done(_) => client.get(WATCHED_CONFIG, false).await,
-                Outcome::Refused(why) | Outcome::Unknown(why) => Outcome::Unknown(why),
+                Outcome::Refused(reason) | Outcome::Unknown(reason) => Outcome::Unknown(reason),
             };
             match read {
                 Outcome::Done(content) => {
@@ -363,7 +363,7 @@ impl Listener {
     /// Records that this listener has received a change. The delay is measured from the oldest change that it had not
     /// yet received.
     fn record_notification(&self, number: u64) {
-        let before = self.heard.fetch_max(number, Ordering::Relaxed);
+        let before = self.last_received.fetch_max(number, Ordering::Relaxed);
         let oldest = {
             let changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
             let new = (Bound::Excluded(before), Bound::Included(number.max(before + 1)));
@@ -373,11 +373,11 @@ impl Listener {
                 .map(|(number, at)| (*number, at.elapsed()))
         };
         let Some((change, took)) = oldest else { return };
-        ClientResults::add(&self.notes, |notes| {
-            notes.told.add(took);
-            if took > self.told_within {
+        ClientResults::add(&self.results, |notes| {
+            notes.notification_delays.add(took);
+            if took > self.notification_timeout {
                 let ms = took.as_millis();
-                notes.wrong.push(format!(
+                notes.errors.push(format!(
                     "a listener was notified of change {change} after {ms} ms"
                 ));
             }

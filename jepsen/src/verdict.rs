@@ -72,8 +72,8 @@ impl Report {
     }
 
     /// Marks the run as inconclusive, with the reason.
-    pub fn mark_inconclusive(&mut self, why: impl Into<String>) {
-        self.voids.push(why.into());
+    pub fn mark_inconclusive(&mut self, reason: impl Into<String>) {
+        self.voids.push(reason.into());
     }
 
     /// Marks the run as inconclusive if the condition is false.

@@ -71,10 +71,10 @@ impl Client {
     /// Sends a request, and returns whether it succeeded.
     async fn call(&mut self, request: &impl nacos::Message) -> anyhow::Result<bool> {
         let stream = self.open_stream("/Request/request", request, END_STREAM).await?;
-        let answer = timeout(CALL_TIMEOUT, self.read_response(stream))
+        let response = timeout(CALL_TIMEOUT, self.read_response(stream))
             .await
             .context("no answer")??;
-        Ok(answer.read::<Ack<'_>>()?.result_code == SUCCESS)
+        Ok(response.read::<Ack<'_>>()?.result_code == SUCCESS)
     }
 
     /// Opens a stream with one message, and returns the stream ID.

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use engine::listener::{self, ConnectionStreamKind, Limits};
-use engine::metrics::Grpc;
+use engine::metrics::GrpcMetrics;
 use engine::shutdown::Shutdown;
 use loadtest::procfs;
 use rnacos::server::Server;
@@ -67,9 +67,9 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     };
     let (gateway, metrics) = (
         server.gateway().context("no gateway")?,
-        Grpc::new(std::iter::empty()),
+        GrpcMetrics::new(std::iter::empty()),
     );
-    let port = listener::Server::new(
+    let port = listener::ListenerState::new(
         None,
         gateway,
         limits,

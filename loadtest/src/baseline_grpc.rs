@@ -31,7 +31,7 @@ use crate::naming::{GROUP, PORT, REGISTER, ip};
 
 /// Responses that are encoded once at startup and reused for every request.
 pub(crate) struct EncodedResponses {
-    floor: Arc<BaselineServer>,
+    server: Arc<BaselineServer>,
     /// `None` if pushes are disabled.
     services: Option<Services>,
     check: Bytes,
@@ -46,7 +46,7 @@ pub(crate) struct EncodedResponses {
 
 impl EncodedResponses {
     /// Encodes the responses. Each config has `content_bytes` bytes of content.
-    pub(crate) fn new(floor: Arc<BaselineServer>, content_bytes: usize, pushes: bool) -> Self {
+    pub(crate) fn new(server: Arc<BaselineServer>, content_bytes: usize, pushes: bool) -> Self {
         let check = ServerCheckResponse {
             connection_id: "1_127.0.0.1_1".into(),
             ..ServerCheckResponse::ok()
@@ -63,11 +63,11 @@ impl EncodedResponses {
             ..InstanceResponse::ok()
         };
         let hosts = QueryServiceResponse {
-            service_info: Some(service()),
+            service_info: Some(fixed_service_info()),
             ..QueryServiceResponse::ok()
         };
         Self {
-            floor,
+            server,
             services: pushes.then(Services::default),
             registered: nacos::frame(&registered),
             hosts: nacos::frame(&hosts),
@@ -82,7 +82,7 @@ impl EncodedResponses {
 }
 
 /// The service that is returned for every query.
-fn service() -> ServiceInfo<'static> {
+fn fixed_service_info() -> ServiceInfo<'static> {
     let instance = |number| Instance {
         instance_id: format!("{}#{PORT}#DEFAULT#{GROUP}@@floor", ip(number)).into(),
         ip: ip(number).to_string().into(),
@@ -100,17 +100,17 @@ fn service() -> ServiceInfo<'static> {
 }
 
 /// Serves until the process exits.
-pub(crate) async fn serve(listener: TcpListener, answers: Arc<EncodedResponses>) -> anyhow::Result<()> {
+pub(crate) async fn serve(listener: TcpListener, responses: Arc<EncodedResponses>) -> anyhow::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
-        let answers = Arc::clone(&answers);
+        let responses = Arc::clone(&responses);
         // An error here means that the client has disconnected, which is normal.
-        tokio::spawn(async move { drop(serve_connection(stream, answers).await) });
+        tokio::spawn(async move { drop(serve_connection(stream, responses).await) });
     }
 }
 
-async fn serve_connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> Result<(), h2::Error> {
+async fn serve_connection(stream: TcpStream, responses: Arc<EncodedResponses>) -> Result<(), h2::Error> {
     let mut connection = h2::server::Builder::new()
         .initial_window_size(1 << 20)
         .initial_connection_window_size(1 << 20)
@@ -119,8 +119,8 @@ async fn serve_connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> 
     let outlet = Arc::<PushStream>::default();
     while let Some(accepted) = connection.accept().await {
         let (request, respond) = accepted?;
-        let (answers, outlet) = (Arc::clone(&answers), Arc::clone(&outlet));
-        tokio::spawn(async move { drop(handle_call(request, respond, &answers, &outlet).await) });
+        let (responses, outlet) = (Arc::clone(&responses), Arc::clone(&outlet));
+        tokio::spawn(async move { drop(handle_call(request, respond, &responses, &outlet).await) });
     }
     Ok(())
 }
@@ -128,7 +128,7 @@ async fn serve_connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> 
 async fn handle_call(
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
-    answers: &EncodedResponses,
+    responses: &EncodedResponses,
     outlet: &Arc<PushStream>,
 ) -> Result<(), h2::Error> {
     let is_unary = request.uri().path() == "/Request/request";
@@ -142,14 +142,14 @@ async fn handle_call(
         // The stream stays open until the client ends it.
         *stream() = Some(respond.send_response(head.clone(), false)?);
     }
-    let mut answer = None;
+    let mut response = None;
     while let Some(chunk) = body.data().await {
         let chunk = chunk?;
         body.flow_control().release_capacity(chunk.len())?;
         decoder.push(chunk);
         while let Ok(Some(frame)) = decoder.next_frame() {
             if is_unary {
-                answer = Some(build_response(frame.message, answers, outlet).await);
+                response = Some(build_response(frame.message, responses, outlet).await);
             }
         }
     }
@@ -158,8 +158,8 @@ async fn handle_call(
         Some(out) => out,
         None => respond.send_response(head, false)?,
     };
-    if let Some(answer) = answer {
-        out.send_data(answer, false)?;
+    if let Some(response) = response {
+        out.send_data(response, false)?;
     } else if is_unary {
         out.send_reset(Reason::PROTOCOL_ERROR);
         return Ok(());
@@ -169,60 +169,60 @@ async fn handle_call(
     out.send_trailers(trailers)
 }
 
-async fn build_response(message: Bytes, answers: &EncodedResponses, outlet: &Arc<PushStream>) -> Bytes {
+async fn build_response(message: Bytes, responses: &EncodedResponses, outlet: &Arc<PushStream>) -> Bytes {
     let Ok(payload) = Payload::decode(message) else {
-        return answers.unknown.clone();
+        return responses.unknown.clone();
     };
-    if let Some(services) = &answers.services {
-        let answer = match payload.type_name() {
-            InstanceRequest::TYPE => services.register(&payload).map(|()| answers.registered.clone()),
+    if let Some(services) = &responses.services {
+        let response = match payload.type_name() {
+            InstanceRequest::TYPE => services.register(&payload).map(|()| responses.registered.clone()),
             SubscribeServiceRequest::TYPE => services.subscribe(&payload, outlet),
             ConfigBatchListenRequest::TYPE => Some(baseline_push::listen_response()),
             _ => None,
         };
-        if let Some(answer) = answer {
-            return answer;
+        if let Some(response) = response {
+            return response;
         }
     }
-    let answer = match payload.type_name() {
-        HealthCheckRequest::TYPE => &answers.health,
-        ConfigQueryRequest::TYPE => &answers.query,
-        InstanceRequest::TYPE => &answers.registered,
-        ServiceQueryRequest::TYPE => &answers.hosts,
-        ServerCheckRequest::TYPE => &answers.check,
+    let response = match payload.type_name() {
+        HealthCheckRequest::TYPE => &responses.health,
+        ConfigQueryRequest::TYPE => &responses.query,
+        InstanceRequest::TYPE => &responses.registered,
+        ServiceQueryRequest::TYPE => &responses.hosts,
+        ServerCheckRequest::TYPE => &responses.check,
         ConfigPublishRequest::TYPE => {
             let body = Bytes::copy_from_slice(payload.json());
-            if answers.floor.append(body).await {
-                &answers.published
+            if responses.server.append(body).await {
+                &responses.published
             } else {
-                &answers.failed
+                &responses.failed
             }
         }
-        _ => &answers.unknown,
+        _ => &responses.unknown,
     };
-    answer.clone()
+    response.clone()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::content::ContentGenerator;
-    use crate::grpc::{Sdk, grpc_address};
-    use crate::grpc_work::{Expected, GrpcConnection};
+    use crate::grpc::{SdkClient, grpc_address};
+    use crate::grpc_work::{ExpectedResponse, GrpcConnection};
     use crate::run::{VerificationLevel, Workload};
 
     #[tokio::test]
     async fn all_workloads_succeed_and_wrong_content_is_detected() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let address = listener.local_addr().expect("bound");
-        let answers = Arc::new(EncodedResponses::new(
+        let responses = Arc::new(EncodedResponses::new(
             Arc::new(BaselineServer::for_test()),
             100,
             false,
         ));
-        tokio::spawn(serve(listener, answers));
+        tokio::spawn(serve(listener, responses));
         let contents = ContentGenerator::new(1, 100);
-        let expected = |check, size| Expected {
+        let expected = |check, size| ExpectedResponse {
             contents: &contents,
             key: 1,
             version: 1,
@@ -259,7 +259,7 @@ mod tests {
             )
             .await;
         assert!(other.is_err());
-        let sdk = Sdk::open(address, Arc::new(|_| {})).await.expect("registers");
+        let sdk = SdkClient::open(address, Arc::new(|_| {})).await.expect("registers");
         assert_eq!(sdk.connection_id(), "1_127.0.0.1_1");
         assert!(sdk.is_usable());
         assert_eq!(

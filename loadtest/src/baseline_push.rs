@@ -32,7 +32,7 @@ struct Service {
     registrations: BTreeMap<String, Payload>,
     changes: i64,
     /// The response to a subscription.
-    answer: Bytes,
+    response: Bytes,
     subscribers: Vec<Arc<PushStream>>,
 }
 
@@ -58,11 +58,11 @@ impl Services {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
         let mut services = lock_ignoring_poison(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
-        if service.answer.is_empty() {
+        if service.response.is_empty() {
             service.encode(&request.service_name);
         }
         service.subscribers.push(Arc::clone(outlet));
-        Some(service.answer.clone())
+        Some(service.response.clone())
     }
 }
 
@@ -90,7 +90,7 @@ impl Service {
             last_ref_time: self.changes,
             ..Default::default()
         };
-        self.answer = nacos::frame(&SubscribeServiceResponse {
+        self.response = nacos::frame(&SubscribeServiceResponse {
             service_info: Some(service_info.clone()),
             ..SubscribeServiceResponse::ok()
         });

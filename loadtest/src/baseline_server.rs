@@ -93,13 +93,13 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
         syncs,
     });
 
-    let answers = Arc::new(EncodedResponses::new(
+    let responses = Arc::new(EncodedResponses::new(
         Arc::clone(&floor),
         plan.content_bytes,
         plan.pushes,
     ));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
-    tokio::spawn(baseline_grpc::serve(grpc, answers));
+    tokio::spawn(baseline_grpc::serve(grpc, responses));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
     loop {
         let (stream, _) = listener.accept().await?;

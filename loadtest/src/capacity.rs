@@ -20,7 +20,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::grpc::{
-    ClientOptions, PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open,
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open,
 };
 use crate::naming::{GROUP, REGISTER, Registration};
 use crate::procfs::{self, Usage};
@@ -64,7 +64,7 @@ pub struct CapacityPlan {
     /// Scale factor for the test case; 1.0 is full size.
     pub scale: f64,
     /// Overrides the case's number of listeners or subscriptions per client, or instances per service.
-    pub each: Option<usize>,
+    pub items_per_owner: Option<usize>,
     /// Whether each client watches different configs or services.
     pub own_names: bool,
     /// Size of the metadata of an instance.
@@ -96,7 +96,7 @@ pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResu
     };
     let used = plan.usage()?.since(before);
     figures.extend([
-        ("MiB at most", mib(used.rss_peak_bytes)),
+        ("MiB at most", bytes_to_mib(used.rss_peak_bytes)),
         ("s of CPU", used.cpu.as_secs_f64()),
         ("s", started.elapsed().as_secs_f64()),
     ]);
@@ -127,19 +127,19 @@ impl CapacityPlan {
         }
     }
 
-    async fn open_with_options(&self, manner: ClientOptions, on_push: PushHandler) -> anyhow::Result<Sdk> {
-        let opened = Sdk::open_with_options(manner, grpc_address(self.address), on_push);
+    async fn open_with_options(&self, manner: ClientOptions, on_push: PushHandler) -> anyhow::Result<SdkClient> {
+        let opened = SdkClient::open_with_options(manner, grpc_address(self.address), on_push);
         Ok(timeout(REQUEST_TIMEOUT, opened).await.context("connect")??)
     }
 
-    async fn open(&self) -> anyhow::Result<Sdk> {
+    async fn open_client(&self) -> anyhow::Result<SdkClient> {
         self.open_with_options(self.client_options(), ignore_pushes())
             .await
     }
 
-    async fn open_many(&self, count: usize) -> anyhow::Result<Vec<Sdk>> {
+    async fn open_clients(&self, count: usize) -> anyhow::Result<Vec<SdkClient>> {
         stream::iter(0..count)
-            .map(|_| self.open())
+            .map(|_| self.open_client())
             .buffered(CONCURRENCY)
             .try_collect()
             .await
@@ -148,22 +148,22 @@ impl CapacityPlan {
 
 /// Runs `work` for each client, with limited concurrency. `work` also gets the index of the client.
 async fn for_each_client(
-    clients: &mut [Sdk],
-    work: impl AsyncFn(usize, &mut Sdk) -> anyhow::Result<()>,
+    clients: &mut [SdkClient],
+    work: impl AsyncFn(usize, &mut SdkClient) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let all = stream::iter(clients.iter_mut().enumerate().map(Ok));
     all.try_for_each_concurrent(CONCURRENCY, |(number, client)| work(number, client))
         .await
 }
 
-async fn send_request(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+async fn send_request(client: &mut SdkClient, request: &impl Message) -> anyhow::Result<Payload> {
     Ok(timeout(REQUEST_TIMEOUT, client.send_request(request))
         .await
         .context("request timed out")??)
 }
 
 /// Listens to configs that do not exist. A listener uses the same memory whether or not its config exists.
-async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow::Result<()> {
+async fn listen(client: &mut SdkClient, names: impl Iterator<Item = String>) -> anyhow::Result<()> {
     let context = |name: String| ListenContext {
         data_id: name.into(),
         group: GROUP.into(),
@@ -177,7 +177,7 @@ async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow
     Ok(())
 }
 
-fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
+fn subscribe_request(service: &str) -> SubscribeServiceRequest<'_> {
     SubscribeServiceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),
@@ -189,7 +189,7 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
 /// Sets the instances of a client in a service. `described` is the value of their only metadata entry; if it is empty,
 /// they have no metadata.
 pub(crate) async fn register(
-    client: &mut Sdk,
+    client: &mut SdkClient,
     service: &str,
     numbers: std::ops::Range<usize>,
     described: &str,
@@ -203,7 +203,7 @@ pub(crate) async fn register(
     let registrations: Vec<_> = numbers.map(registration).collect();
     let instances = registrations
         .iter()
-        .map(|one| one.message(REGISTER, &metadata).instance);
+        .map(|one| one.grpc_request(REGISTER, &metadata).instance);
     let request = BatchInstanceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),
@@ -215,7 +215,7 @@ pub(crate) async fn register(
     Ok(())
 }
 
-fn mib(bytes: u64) -> f64 {
+fn bytes_to_mib(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 

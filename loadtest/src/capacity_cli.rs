@@ -8,7 +8,7 @@ use loadtest::capacity::{self, CapacityPlan, Case};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait};
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArguments {
@@ -65,18 +65,18 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
             &*arguments.scale
         };
         for scale in scales {
-            run_one(&arguments, *case, *scale).await?;
+            run_case(&arguments, *case, *scale).await?;
         }
     }
     Ok(())
 }
 
-async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
+async fn run_case(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
     let (scratch, port) = (
         ScratchDir::new(None, "loadtest-capacity")?,
         ports::free_port_pairs(1)?[0],
     );
-    let mut program = single_node(&arguments.server, port, &scratch)?;
+    let mut program = single_node_program(&arguments.server, port, &scratch)?;
     let memory = arguments
         .memory
         .clone()
@@ -88,7 +88,7 @@ async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyho
         address: address.parse()?,
         pids: vec![server.pid()],
         scale,
-        each: arguments.each,
+        items_per_owner: arguments.each,
         own_names: arguments.own_names,
         metadata_bytes: arguments.metadata,
         offers_gzip: !arguments.plain,

@@ -32,7 +32,7 @@ pub struct ClusterPlan {
     /// Number of nodes of the cluster.
     pub nodes: usize,
     /// CPU quota of each node in cores, for example 0.4; `None` for no limit.
-    pub share: Option<f64>,
+    pub cpu_quota: Option<f64>,
     /// Number of rounds. Each measures the single node first, then the cluster.
     pub rounds: usize,
     /// Duration of each measurement.
@@ -42,7 +42,7 @@ pub struct ClusterPlan {
     /// Client counts, each measured separately. Each node gets the same number of clients.
     pub clients: Vec<usize>,
     /// Kind of request that the clients send.
-    pub work: Workload,
+    pub workload: Workload,
 }
 
 /// Cost of one write on one node. CPU times are in µs.
@@ -109,11 +109,11 @@ struct Servers {
     children: Vec<Child>,
     _relays: Vec<Relay>,
     /// Must be declared after `children`: a cgroup can be removed only after its processes have exited.
-    shares: Vec<CpuQuota>,
+    cpu_quotas: Vec<CpuQuota>,
 }
 
 /// Counters of a node since its start.
-struct Totals {
+struct NodeCounters {
     usage: procfs::Usage,
     threads: BTreeMap<String, Duration>,
     metrics: String,
@@ -127,7 +127,7 @@ impl Servers {
             addresses: Vec::new(),
             children: Vec::new(),
             _relays: Vec::new(),
-            shares: Vec::new(),
+            cpu_quotas: Vec::new(),
         };
         let mut founder = None;
         for (number, http) in ports::free_port_pairs(nodes)?.into_iter().enumerate() {
@@ -163,12 +163,12 @@ impl Servers {
                 output: directory.join("output.log"),
                 directory,
             };
-            let share = plan.share.map(CpuQuota::new).transpose()?;
+            let share = plan.cpu_quota.map(CpuQuota::new).transpose()?;
             let program = match &share {
                 Some(share) => share.wrap_program(program),
                 None => program,
             };
-            servers.shares.extend(share);
+            servers.cpu_quotas.extend(share);
             let mut child = program.start()?;
             let address = format!("127.0.0.1:{http}");
             wait_until_serving(&address, VerificationLevel::Content, || {
@@ -186,10 +186,10 @@ impl Servers {
         Ok(servers)
     }
 
-    async fn totals(&self) -> anyhow::Result<Vec<Totals>> {
+    async fn read_counters(&self) -> anyhow::Result<Vec<NodeCounters>> {
         let mut totals = Vec::new();
         for (address, child) in self.addresses.iter().zip(&self.children) {
-            totals.push(Totals {
+            totals.push(NodeCounters {
                 usage: procfs::usage(&[child.pid()])?,
                 threads: procfs::cpu_by_thread_name(child.pid())?,
                 metrics: metrics_text(address.parse()?)
@@ -206,11 +206,11 @@ impl Servers {
         clients: usize,
         seed: u64,
     ) -> anyhow::Result<ClusterMeasurement> {
-        let (before, started) = (self.totals().await?, Instant::now());
+        let (before, started) = (self.read_counters().await?, Instant::now());
         let figures = run(Plan {
             name: String::new(),
             addresses: self.addresses.clone(),
-            work: plan.work,
+            workload: plan.workload,
             connections: clients,
             duration: plan.duration,
             warm_up: WARM_UP,
@@ -224,9 +224,9 @@ impl Servers {
             sync_metric: String::new(),
         })
         .await?;
-        let (after, lasted) = (self.totals().await?, started.elapsed());
-        let count = |totals: &Totals, name: &str| metric_sum(&totals.metrics, name).unwrap_or(0.0);
-        let leads = |totals: &Totals| totals.metrics.contains("rnacos_raft_role{role=\"leader\"} 1");
+        let (after, lasted) = (self.read_counters().await?, started.elapsed());
+        let count = |totals: &NodeCounters, name: &str| metric_sum(&totals.metrics, name).unwrap_or(0.0);
+        let leads = |totals: &NodeCounters| totals.metrics.contains("rnacos_raft_role{role=\"leader\"} 1");
         // The number of log entries is used as the number of writes, so warm-up writes are included in both the costs
         // and the count.
         let writes = after
@@ -236,13 +236,13 @@ impl Servers {
             .fold(1.0, f64::max);
         let used = after.iter().zip(&before).map(|(after, before)| {
             let cpu = after.usage.since(before.usage).cpu.as_secs_f64();
-            plan.share.map_or(0.0, |share| cpu / lasted.as_secs_f64() / share)
+            plan.cpu_quota.map_or(0.0, |share| cpu / lasted.as_secs_f64() / share)
         });
         let busiest = used.fold(0.0, f64::max);
         let mut nodes: Vec<_> = after
             .iter()
             .zip(&before)
-            .map(|(after, before)| (!leads(after), cost(after, before, writes)))
+            .map(|(after, before)| (!leads(after), cost_per_write(after, before, writes)))
             .collect();
         nodes.sort_by_key(|(follows, _)| *follows);
         #[expect(clippy::cast_precision_loss, reason = "µs of one request")]
@@ -261,18 +261,18 @@ const ENTRIES: &str = "rnacos_log_entries_total";
 const SYNCS: &str = "rnacos_log_syncs_total";
 const MESSAGES: &str = "rnacos_peer_sent_messages_total";
 
-fn cost(after: &Totals, before: &Totals, writes: f64) -> NodeCost {
+fn cost_per_write(after: &NodeCounters, before: &NodeCounters, writes: f64) -> NodeCost {
     let per_write = |spent: Duration| spent.as_secs_f64() * 1e6 / writes;
     let threads = after.threads.iter().map(|(name, cpu)| {
         let before = before.threads.get(name).copied().unwrap_or_default();
         (name.clone(), per_write(cpu.saturating_sub(before)))
     });
     let count = |name: &str| {
-        let of = |totals: &Totals| metric_sum(&totals.metrics, name).unwrap_or(0.0);
+        let of = |totals: &NodeCounters| metric_sum(&totals.metrics, name).unwrap_or(0.0);
         (of(after) - of(before)) / writes
     };
     let by_lane = |lane: &str| {
-        let of = |totals: &Totals| message_count_for_class(&totals.metrics, lane);
+        let of = |totals: &NodeCounters| message_count_for_class(&totals.metrics, lane);
         (lane.to_owned(), (of(after) - of(before)) / writes)
     };
     let used = after.usage.since(before.usage);
@@ -339,7 +339,7 @@ fn median(turns: &[ClusterMeasurement], of: impl Fn(&ClusterMeasurement) -> f64)
 impl ClusterComparison {
     /// Number of wrong and missing responses in all measurements.
     #[must_use]
-    pub fn errors(&self) -> u64 {
+    pub fn error_count(&self) -> u64 {
         self.one.iter().chain(&self.cluster).map(|turn| turn.errors).sum()
     }
 
@@ -354,7 +354,7 @@ impl ClusterComparison {
 
     /// A table of CPU time by thread, messages and syncs, for the leader and the followers. The values are medians.
     #[must_use]
-    pub fn profile(&self) -> String {
+    pub fn format_profile(&self) -> String {
         let mut lines = String::from("per write: one node, leader, follower\n");
         let mut names: Vec<&String> = self
             .cluster

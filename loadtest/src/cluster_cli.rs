@@ -58,15 +58,15 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
         let plan = ClusterPlan {
             servers: servers.clone(),
             nodes: arguments.nodes.max(1),
-            share: arguments.share,
+            cpu_quota: arguments.share,
             rounds: arguments.rounds.max(1),
             duration: Duration::from_secs_f64(arguments.seconds),
             delay: Duration::from_secs_f64(delay / 1e3),
             clients: arguments.clients.clone(),
-            work: arguments.work,
+            workload: arguments.work,
         };
         let results = compare(&plan, scratch.path()).await?;
-        errors += results.iter().map(ClusterComparison::errors).sum::<u64>();
+        errors += results.iter().map(ClusterComparison::error_count).sum::<u64>();
         for same_clients in results.chunks(servers.len()) {
             for compared in same_clients {
                 if arguments.json {
@@ -75,7 +75,7 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
                 }
                 print_line(&format!("{}: {compared}", compared.server.display()))?;
                 if arguments.profile {
-                    print_line(&compared.profile())?;
+                    print_line(&compared.format_profile())?;
                 }
             }
             if let [server, other] = same_clients

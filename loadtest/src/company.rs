@@ -20,7 +20,7 @@ use crate::content::SeededRng;
 use crate::figures::Latency;
 use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
-use crate::run::resolve;
+use crate::run::resolve_addresses;
 
 // The names of the phases.
 pub(crate) const ARRIVE: &str = "arrive";
@@ -113,7 +113,7 @@ pub async fn run(
     plan: &WorkdayPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
 ) -> anyhow::Result<WorkdayResults> {
-    let nodes = resolve(&plan.addresses)?;
+    let nodes = resolve_addresses(&plan.addresses)?;
     wait_until_open(&nodes).await?;
     let company = Arc::new(SimulatedApplications::new(plan.applications, &nodes));
     let mut phases = Vec::new();
@@ -137,10 +137,10 @@ pub async fn run(
 
     if should_run(OptionalPhase::Change, &phases) {
         let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
-        let (started, mut dice) = (Instant::now(), SeededRng::new(1));
+        let (started, mut rng) = (Instant::now(), SeededRng::new(1));
         for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
             sleep_until(started + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
-            company.change_instance(dice.next_below(plan.applications));
+            company.change_instance(rng.next_below(plan.applications));
         }
         phases.push(measure.end(CHANGE, wait_for_convergence(&company, plan.change_timeout).await)?);
     }
@@ -185,39 +185,39 @@ async fn wait_for_convergence(company: &SimulatedApplications, limit: Duration) 
 
 /// A phase that is being measured.
 struct PhaseMeasurement<'a> {
-    company: &'a SimulatedApplications,
+    applications: &'a SimulatedApplications,
     pids: &'a [u32],
     before: Usage,
-    begun: Instant,
+    started: Instant,
 }
 
 impl<'a> PhaseMeasurement<'a> {
-    fn begin(company: &'a SimulatedApplications, pids: &'a [u32]) -> anyhow::Result<Self> {
+    fn begin(applications: &'a SimulatedApplications, pids: &'a [u32]) -> anyhow::Result<Self> {
         Ok(Self {
-            company,
+            applications,
             pids,
             before: procfs::usage(pids)?,
-            begun: Instant::now(),
+            started: Instant::now(),
         })
     }
 
     fn end(self, name: &'static str, right_after: Option<Duration>) -> anyhow::Result<Phase> {
         let (used, tally) = (
             procfs::usage(self.pids)?.since(self.before),
-            self.company.take_stats(),
+            self.applications.take_stats(),
         );
         Ok(Phase {
             name,
-            seconds: self.begun.elapsed().as_secs_f64(),
+            seconds: self.started.elapsed().as_secs_f64(),
             right_after_s: right_after.map(|time| time.as_secs_f64()),
             lists: tally.lists,
             pushed_lists: tally.pushed_lists,
             delay_us: Latency::from_histogram(&tally.delays),
             cpu_s: used.cpu.as_secs_f64(),
             rss_mib: used.rss_bytes as f64 / f64::from(1 << 20),
-            refusals: tally.refusals,
-            first_refusal: tally.first_refusal,
-            short_lists: tally.short_lists,
+            refusals: tally.rejections,
+            first_refusal: tally.first_rejection,
+            short_lists: tally.incomplete_lists,
         })
     }
 }
@@ -226,9 +226,9 @@ impl WorkdayResults {
     /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
     #[must_use]
     pub fn is_ok(&self) -> bool {
-        let is_well =
+        let is_ok =
             |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
-        self.phases.iter().all(is_well)
+        self.phases.iter().all(is_ok)
     }
 }
 

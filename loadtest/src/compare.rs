@@ -36,7 +36,7 @@ pub struct Comparison {
     #[serde(default = "default_connections")]
     pub connections: Vec<usize>,
     /// Workloads, each measured separately.
-    #[serde(default = "default_work")]
+    #[serde(default = "default_workloads")]
     pub work: Vec<Workload>,
     /// Content size in bytes.
     #[serde(default = "default_size")]
@@ -60,7 +60,7 @@ fn default_warm_up() -> f64 {
 fn default_connections() -> Vec<usize> {
     vec![32]
 }
-fn default_work() -> Vec<Workload> {
+fn default_workloads() -> Vec<Workload> {
     vec![Workload::Write, Workload::Read]
 }
 fn default_size() -> usize {
@@ -147,7 +147,7 @@ impl Comparison {
             for work in &self.work {
                 for connections in &self.connections {
                     for peer in &mut running {
-                        let figures = run(self.plan(peer, *work, *connections, round)).await?;
+                        let figures = run(self.build_plan(peer, *work, *connections, round)).await?;
                         tell(&figures.summary_line());
                         runs.push(figures);
                         peer.check_alive()?;
@@ -155,15 +155,15 @@ impl Comparison {
                 }
             }
         }
-        let rows = self.rows(&runs);
+        let rows = self.build_rows(&runs);
         Ok(Report { runs, rows })
     }
 
-    fn plan(&self, running: &RunningServer, work: Workload, connections: usize, round: usize) -> Plan {
+    fn build_plan(&self, running: &RunningServer, workload: Workload, connections: usize, round: usize) -> Plan {
         Plan {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
-            work,
+            workload,
             connections,
             duration: Duration::from_secs_f64(self.seconds),
             warm_up: Duration::from_secs_f64(self.warm_up_seconds),
@@ -177,7 +177,7 @@ impl Comparison {
         }
     }
 
-    fn rows(&self, runs: &[RunResults]) -> Vec<Row> {
+    fn build_rows(&self, runs: &[RunResults]) -> Vec<Row> {
         let mut rows = Vec::new();
         let mut groups: BTreeMap<(&'static str, usize), BTreeMap<&str, Vec<&RunResults>>> = BTreeMap::new();
         for figures in runs {
@@ -217,7 +217,7 @@ impl Comparison {
 impl Report {
     /// Renders the rows as a Markdown table.
     #[must_use]
-    pub fn table(&self) -> String {
+    pub fn markdown_table(&self) -> String {
         let mut out = Vec::new();
         let _ = writeln!(
             out,

@@ -23,7 +23,7 @@ impl SeededRng {
     /// Returns the next 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        mix(self.0)
+        mix_bits(self.0)
     }
 
     /// Returns a number below `bound`, or 0 if `bound` is 0.
@@ -49,7 +49,7 @@ impl SeededRng {
     }
 }
 
-fn mix(value: u64) -> u64 {
+fn mix_bits(value: u64) -> u64 {
     let mut z = value;
     z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -69,9 +69,9 @@ impl ContentGenerator {
     /// bytes.
     #[must_use]
     pub fn new(seed: u64, size: usize) -> Self {
-        let mut dice = SeededRng::new(seed);
+        let mut rng = SeededRng::new(seed);
         let pool = (0..POOL_BYTES + size)
-            .map(|_| ALPHABET[dice.next_below(ALPHABET.len())])
+            .map(|_| ALPHABET[rng.next_below(ALPHABET.len())])
             .collect();
         Self { seed, size, pool }
     }
@@ -80,7 +80,7 @@ impl ContentGenerator {
     pub fn write(&self, key: u32, version: u32, out: &mut Vec<u8>) {
         let head = content_header(self.seed, key, version);
         out.extend_from_slice(head.as_bytes());
-        out.extend_from_slice(self.filler(key, version, head.len()));
+        out.extend_from_slice(self.padding(key, version, head.len()));
     }
 
     /// True if `body` is exactly the content for this key and version.
@@ -88,11 +88,11 @@ impl ContentGenerator {
     pub fn matches(&self, key: u32, version: u32, body: &[u8]) -> bool {
         let head = content_header(self.seed, key, version);
         body.strip_prefix(head.as_bytes())
-            .is_some_and(|rest| rest == self.filler(key, version, head.len()))
+            .is_some_and(|rest| rest == self.padding(key, version, head.len()))
     }
 
-    fn filler(&self, key: u32, version: u32, head_bytes: usize) -> &[u8] {
-        let at = mix((u64::from(key) << 32) | u64::from(version)) % (POOL_BYTES as u64);
+    fn padding(&self, key: u32, version: u32, head_bytes: usize) -> &[u8] {
+        let at = mix_bits((u64::from(key) << 32) | u64::from(version)) % (POOL_BYTES as u64);
         let at = usize::try_from(at).unwrap_or(0);
         &self.pool[at..at + self.size.saturating_sub(head_bytes)]
     }

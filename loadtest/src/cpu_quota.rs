@@ -16,7 +16,7 @@ const PERIOD_US: u64 = 10_000;
 /// A cgroup with a CPU quota. It is removed on drop, which must happen after its processes have exited.
 #[derive(Debug)]
 pub struct CpuQuota {
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 /// The directory in which cgroups can be created, and how their limit is written.
@@ -49,9 +49,9 @@ impl CpuQuota {
         let name = format!("rnacos-loadtest-{}-{number}", std::process::id());
         let (CgroupParent::V1(dir) | CgroupParent::V2(dir)) = &parent;
         let share = CpuQuota {
-            folder: dir.join(name),
+            dir: dir.join(name),
         };
-        fs::create_dir(&share.folder).with_context(|| {
+        fs::create_dir(&share.dir).with_context(|| {
             format!(
                 "failed to create a cgroup in {}, which --share requires: run as root, or in a delegated cgroup \
                  (systemd-run --user --scope -p Delegate=yes)",
@@ -78,7 +78,7 @@ impl CpuQuota {
     /// and sizes its thread pools accordingly.
     #[must_use]
     pub fn wrap_program(&self, program: Program) -> Program {
-        let group = self.folder.join("cgroup.procs");
+        let group = self.dir.join("cgroup.procs");
         let arguments = [
             OsString::from("-c"),
             r#"echo $$ > "$0" && exec "$@""#.into(),
@@ -93,14 +93,14 @@ impl CpuQuota {
     }
 
     fn write(&self, name: &str, text: &str) -> anyhow::Result<()> {
-        let path = self.folder.join(name);
+        let path = self.dir.join(name);
         fs::write(&path, text).with_context(|| format!("{}: cannot write {text}", path.display()))
     }
 }
 
 impl Drop for CpuQuota {
     fn drop(&mut self) {
-        let _ = fs::remove_dir(&self.folder);
+        let _ = fs::remove_dir(&self.dir);
     }
 }
 

@@ -13,7 +13,7 @@ use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode}
 use hickory_proto::rr::{Name, RecordType};
 
 use crate::capacity::register;
-use crate::grpc::{Sdk, grpc_address, ignore_pushes};
+use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
 use crate::naming::{GROUP, ip};
 use crate::procfs;
 
@@ -27,13 +27,13 @@ const SERVICE_STRIDE: usize = 1_000_003;
 const RESPONSE_BYTES_MAX: usize = 512;
 
 /// Runs a UDP echo server. Like the DNS server, it runs as one task on the runtime's workers.
-pub async fn echo(port: u16) -> anyhow::Result<()> {
+pub async fn run_echo_server(port: u16) -> anyhow::Result<()> {
     let socket = tokio::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).await?;
     let task = tokio::spawn(async move {
         let mut buffer = vec![0; 1 << 16];
         loop {
-            let (length, asker) = socket.recv_from(&mut buffer).await?;
-            socket.send_to(&buffer[..length], asker).await?;
+            let (length, requester) = socket.recv_from(&mut buffer).await?;
+            socket.send_to(&buffer[..length], requester).await?;
         }
     });
     task.await?
@@ -45,18 +45,18 @@ pub async fn register_services(
     address: SocketAddr,
     services: usize,
     each: usize,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     let filling = (0..CONNECTIONS).map(async |connection| {
-        let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
+        let mut sdk = SdkClient::open(grpc_address(address), ignore_pushes()).await?;
         for service in (connection..services).step_by(CONNECTIONS) {
-            register(&mut sdk, &name(service), service * each..(service + 1) * each, "").await?;
+            register(&mut sdk, &service_name(service), service * each..(service + 1) * each, "").await?;
         }
         Ok(sdk)
     });
     futures_util::future::try_join_all(filling).await
 }
 
-fn name(service: usize) -> String {
+fn service_name(service: usize) -> String {
     format!("service-{service:07}")
 }
 
@@ -66,9 +66,9 @@ pub struct DnsLoadClient {
     socket: UdpSocket,
     pid: u32,
     /// The encoded query for each service.
-    questions: Vec<Vec<u8>>,
+    queries: Vec<Vec<u8>>,
     /// Number of instances per service; `None` for the echo server.
-    each: Option<usize>,
+    instances_per_service: Option<usize>,
     /// The service that was queried last.
     last: usize,
 }
@@ -77,7 +77,7 @@ pub struct DnsLoadClient {
 #[derive(Debug)]
 pub struct DnsMeasurement {
     /// Number of queries.
-    pub questions: usize,
+    pub queries: usize,
     /// CPU time of the server.
     pub cpu: Duration,
     /// Duration of the measurement.
@@ -88,21 +88,21 @@ pub struct DnsMeasurement {
 
 impl DnsLoadClient {
     /// Creates a client. `pid` is the process that listens on this loopback port.
-    pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<DnsLoadClient> {
+    pub fn new(port: u16, pid: u32, services: usize, instances_per_service: Option<usize>) -> anyhow::Result<DnsLoadClient> {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         socket.connect((Ipv4Addr::LOCALHOST, port))?;
         socket.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
         Ok(DnsLoadClient {
             socket,
             pid,
-            questions: (0..services).map(encode_query).collect::<anyhow::Result<_>>()?,
-            each,
+            queries: (0..services).map(encode_query).collect::<anyhow::Result<_>>()?,
+            instances_per_service,
             last: 0,
         })
     }
 
     /// CPU time of the server so far.
-    pub fn cpu(&self) -> anyhow::Result<Duration> {
+    pub fn server_cpu_time(&self) -> anyhow::Result<Duration> {
         Ok(procfs::cpu_by_thread_name(self.pid)?.into_values().sum())
     }
 
@@ -110,13 +110,13 @@ impl DnsLoadClient {
     pub fn measure(&mut self, count: usize, burst: usize) -> anyhow::Result<DnsMeasurement> {
         let mut answers = vec![([0; RESPONSE_BYTES_MAX], 0); burst];
         let (mut latency_us, mut asked) = (Histogram::new(3)?, Vec::new());
-        let (bursts, before, started) = (count.div_ceil(burst), self.cpu()?, Instant::now());
+        let (bursts, before, started) = (count.div_ceil(burst), self.server_cpu_time()?, Instant::now());
         for _ in 0..bursts {
             asked.clear();
             let sent = Instant::now();
             for _ in 0..burst {
-                self.last = (self.last + SERVICE_STRIDE) % self.questions.len();
-                self.socket.send(&self.questions[self.last])?;
+                self.last = (self.last + SERVICE_STRIDE) % self.queries.len();
+                self.socket.send(&self.queries[self.last])?;
                 asked.push(self.last);
             }
             for (buffer, length) in &mut answers {
@@ -124,21 +124,21 @@ impl DnsLoadClient {
             }
             latency_us.record(sent.elapsed().as_micros() as u64)?;
             for (service, (buffer, length)) in asked.iter().zip(&answers) {
-                self.check(*service, &buffer[..*length])?;
+                self.check_response(*service, &buffer[..*length])?;
             }
         }
         Ok(DnsMeasurement {
-            questions: bursts * burst,
-            cpu: self.cpu()?.saturating_sub(before),
+            queries: bursts * burst,
+            cpu: self.server_cpu_time()?.saturating_sub(before),
             elapsed: started.elapsed(),
             latency_us,
         })
     }
 
-    fn check(&self, service: usize, bytes: &[u8]) -> anyhow::Result<()> {
+    fn check_response(&self, service: usize, bytes: &[u8]) -> anyhow::Result<()> {
         let answer = Message::from_vec(bytes).context("malformed DNS response")?;
-        let is_right = match self.each {
-            None => bytes == self.questions[service],
+        let is_correct = match self.instances_per_service {
+            None => bytes == self.queries[service],
             Some(each) => {
                 let found: BTreeSet<_> = answer.answers.iter().map(|one| one.data.ip_addr()).collect();
                 let instances = service * each..(service + 1) * each;
@@ -147,9 +147,9 @@ impl DnsLoadClient {
             }
         };
         anyhow::ensure!(
-            is_right,
+            is_correct,
             "incorrect DNS response for {}:\n{answer}",
-            name(service)
+            service_name(service)
         );
         Ok(())
     }
@@ -158,7 +158,7 @@ impl DnsLoadClient {
 /// Encodes a query with EDNS, as resolvers send it.
 fn encode_query(service: usize) -> anyhow::Result<Vec<u8>> {
     let mut message = Message::new(service as u16, MessageType::Query, OpCode::Query);
-    let name = Name::from_ascii(format!("{}.{GROUP}.nacos.", name(service)))?;
+    let name = Name::from_ascii(format!("{}.{GROUP}.nacos.", service_name(service)))?;
     message.add_query(Query::query(name, RecordType::A));
     message.set_edns(Edns::new());
     Ok(message.to_vec()?)

@@ -8,20 +8,20 @@ use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use hdrhistogram::Histogram;
 use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
-use loadtest::grpc::Sdk;
+use loadtest::grpc::SdkClient;
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
 use tokio::time::sleep;
 
-use crate::{print_line, single_node, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait};
 
 /// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
 const IDLE_MEASUREMENT_DURATION: Duration = Duration::from_secs(10);
 /// Maximum time until a server starts to respond.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-fn positive_range_parser(most: u64) -> RangedU64ValueParser<usize> {
-    RangedU64ValueParser::new().range(1..=most)
+fn positive_range_parser(max: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=max)
 }
 
 #[derive(Debug, Args)]
@@ -57,10 +57,10 @@ pub(super) struct EchoArguments {
 /// A running server. The fields are dropped in this order.
 struct MeasuredServer {
     title: String,
-    asker: DnsLoadClient,
+    client: DnsLoadClient,
     /// Fraction of a CPU that the server uses while idle.
     idle: f64,
-    _clients: Vec<Sdk>,
+    _clients: Vec<SdkClient>,
     server: Child,
     _scratch: ScratchDir,
 }
@@ -72,13 +72,13 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
     for services in &arguments.services {
         sides.push(start_node(&arguments, *services, port()?, port()?).await?);
     }
-    let before = sides.iter().map(|side| side.asker.cpu());
+    let before = sides.iter().map(|side| side.client.server_cpu_time());
     let before: Vec<Duration> = before.collect::<anyhow::Result<_>>()?;
     sleep(IDLE_MEASUREMENT_DURATION).await;
     for (side, before) in sides.iter_mut().zip(before) {
         side.idle = side
-            .asker
-            .cpu()?
+            .client
+            .server_cpu_time()?
             .saturating_sub(before)
             .div_duration_f64(IDLE_MEASUREMENT_DURATION);
     }
@@ -99,11 +99,11 @@ async fn start_echo(port: u16) -> anyhow::Result<MeasuredServer> {
         output: scratch.path().join("output.log"),
     };
     let server = program.start()?;
-    let mut asker = DnsLoadClient::new(port, server.pid(), 1_000, None)?;
-    wait_until_ready(&mut asker).await?;
+    let mut client = DnsLoadClient::new(port, server.pid(), 1_000, None)?;
+    wait_until_ready(&mut client).await?;
     Ok(MeasuredServer {
         title: "UDP echo".to_owned(),
-        asker,
+        client,
         idle: 0.0,
         _clients: Vec::new(),
         server,
@@ -118,16 +118,16 @@ async fn start_node(
     dns_port: u16,
 ) -> anyhow::Result<MeasuredServer> {
     let scratch = ScratchDir::new(None, "loadtest-dns")?;
-    let mut program = single_node(&arguments.server, port, &scratch)?;
+    let mut program = single_node_program(&arguments.server, port, &scratch)?;
     program
         .environment
         .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
     let address = format!("127.0.0.1:{port}");
     let server = start_and_wait(&program, &address).await?;
     let clients = dns::register_services(address.parse()?, services, arguments.instances).await?;
-    let mut asker = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
-    wait_until_ready(&mut asker).await?;
-    let first = asker.measure(services, 32)?;
+    let mut client = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
+    wait_until_ready(&mut client).await?;
+    let first = client.measure(services, 32)?;
     let title = format!("{services} services");
     let first_us = cpu_us(&first, 0.0);
     print_line(&format!(
@@ -135,7 +135,7 @@ async fn start_node(
     ))?;
     Ok(MeasuredServer {
         title,
-        asker,
+        client,
         idle: 0.0,
         _clients: clients,
         server,
@@ -143,10 +143,10 @@ async fn start_node(
     })
 }
 
-async fn wait_until_ready(asker: &mut DnsLoadClient) -> anyhow::Result<()> {
+async fn wait_until_ready(requester: &mut DnsLoadClient) -> anyhow::Result<()> {
     let deadline = Instant::now() + START_TIMEOUT;
     loop {
-        match asker.measure(1, 1) {
+        match requester.measure(1, 1) {
             Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(100)).await,
             result => return result.map(drop),
         }
@@ -160,7 +160,7 @@ fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize)
     let mut latencies_us = vec![Histogram::<u64>::new(3)?; sides.len()];
     for _ in 0..arguments.turns {
         for (number, side) in sides.iter_mut().enumerate() {
-            let turn = side.asker.measure(arguments.questions, burst);
+            let turn = side.client.measure(arguments.questions, burst);
             let turn =
                 turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.output()))?;
             costs_us[number].push(cpu_us(&turn, side.idle));
@@ -185,7 +185,7 @@ fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize)
 
 /// Returns the CPU time per query, excluding the server's idle usage.
 fn cpu_us(turn: &DnsMeasurement, idle: f64) -> f64 {
-    (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.questions as f64
+    (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.queries as f64
 }
 
 fn median(mut values: Vec<f64>) -> f64 {

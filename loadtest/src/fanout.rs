@@ -16,8 +16,8 @@ use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{ClientOptions, PushHandler, Sdk};
+use crate::figures::{Latency, histogram, record_latency};
+use crate::grpc::{ClientOptions, PushHandler, SdkClient};
 use crate::procfs;
 use crate::sessions::open_many_with_options;
 
@@ -83,7 +83,7 @@ pub(crate) trait FanoutTarget {
     fn push_matcher(&self) -> PushMatcher;
 
     /// Makes a client listen to changes from now on.
-    async fn join(&self, client: &mut Sdk) -> anyhow::Result<()>;
+    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()>;
 
     /// Applies a change, and returns when it is acknowledged. Change numbers start at 1 and increase.
     async fn change(&mut self, number: u32) -> anyhow::Result<()>;
@@ -92,13 +92,13 @@ pub(crate) trait FanoutTarget {
 /// Data shared by the push handlers of all clients.
 struct PushTracker {
     epoch: Instant,
-    tells: PushMatcher,
+    matcher: PushMatcher,
     /// Number of the current change. Each client keeps the number of the last change of which it was notified.
     round: AtomicU32,
-    told: AtomicU64,
+    notified: AtomicU64,
     repeated: AtomicU64,
-    wanted: u64,
-    all_told: Notify,
+    expected: u64,
+    all_notified: Notify,
 }
 
 /// The last change that a client was notified of, and the time in µs since the tracker was created.
@@ -109,15 +109,15 @@ struct LastNotification {
 }
 
 impl PushTracker {
-    fn new(tells: PushMatcher, wanted: usize) -> PushTracker {
+    fn new(matcher: PushMatcher, wanted: usize) -> PushTracker {
         PushTracker {
             epoch: Instant::now(),
-            tells,
+            matcher,
             round: AtomicU32::new(0),
-            told: AtomicU64::new(0),
+            notified: AtomicU64::new(0),
             repeated: AtomicU64::new(0),
-            wanted: wanted as u64,
-            all_told: Notify::new(),
+            expected: wanted as u64,
+            all_notified: Notify::new(),
         }
     }
 
@@ -129,7 +129,7 @@ impl PushTracker {
         // The time is taken first, so that it does not include reading the push.
         let now_us = self.now_us();
         let round = self.round.load(Ordering::Acquire);
-        if !(self.tells)(push, round) {
+        if !(self.matcher)(push, round) {
             return;
         }
         if slot.round.swap(round, Ordering::AcqRel) == round {
@@ -137,8 +137,8 @@ impl PushTracker {
             return;
         }
         slot.at_us.store(now_us, Ordering::Release);
-        if self.told.fetch_add(1, Ordering::AcqRel) + 1 == self.wanted {
-            self.all_told.notify_one();
+        if self.notified.fetch_add(1, Ordering::AcqRel) + 1 == self.expected {
+            self.all_notified.notify_one();
         }
     }
 }
@@ -160,16 +160,16 @@ pub(crate) async fn measure<S: FanoutTarget>(
 
     // The first change is not measured. It creates the config or instance, and fills caches.
     FanoutSamples::new()
-        .change(&board, &slots, &mut subject, 1)
+        .measure_change(&board, &slots, &mut subject, 1)
         .await?;
     board.repeated.store(0, Ordering::Relaxed);
     let cpu = procfs::usage(&plan.pids)?.cpu;
     let mut collected = FanoutSamples::new();
     for number in 0..plan.publishes {
-        collected.change(&board, &slots, &mut subject, number + 2).await?;
+        collected.measure_change(&board, &slots, &mut subject, number + 2).await?;
     }
     let cpu = procfs::usage(&plan.pids)?.cpu.saturating_sub(cpu);
-    let told = collected.told.len();
+    let told = collected.notified.len();
     #[expect(
         clippy::cast_precision_loss,
         reason = "the values are far below 2^52, so they fit in an f64 exactly"
@@ -188,7 +188,7 @@ pub(crate) async fn measure<S: FanoutTarget>(
         missing: collected.missing,
         repeated: board.repeated.load(Ordering::Relaxed),
         publish_us: Latency::from_histogram(&collected.changed),
-        told_us: Latency::from_histogram(&collected.told),
+        told_us: Latency::from_histogram(&collected.notified),
         last_us: Latency::from_histogram(&collected.last),
         server_cpu_us_per_push: per(cpu.as_secs_f64() * 1e6, told),
         server_kib_per_client: per(grown_kib, plan.clients as u64),
@@ -205,7 +205,7 @@ async fn connect_clients<S: FanoutTarget>(
     subject: &S,
     board: &Arc<PushTracker>,
     slots: &Arc<Vec<LastNotification>>,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     let on_push = |number: usize| -> PushHandler {
         let (board, slots) = (Arc::clone(board), Arc::clone(slots));
         Arc::new(move |push: &Payload| {
@@ -224,7 +224,7 @@ async fn connect_clients<S: FanoutTarget>(
 /// Latency samples collected so far.
 struct FanoutSamples {
     changed: hdrhistogram::Histogram<u64>,
-    told: hdrhistogram::Histogram<u64>,
+    notified: hdrhistogram::Histogram<u64>,
     last: hdrhistogram::Histogram<u64>,
     missing: u64,
 }
@@ -233,28 +233,28 @@ impl FanoutSamples {
     fn new() -> Self {
         Self {
             changed: histogram(),
-            told: histogram(),
+            notified: histogram(),
             last: histogram(),
             missing: 0,
         }
     }
 
     /// Applies one change, waits until all clients are notified, and pauses.
-    async fn change<S: FanoutTarget>(
+    async fn measure_change<S: FanoutTarget>(
         &mut self,
         board: &PushTracker,
         slots: &[LastNotification],
         subject: &mut S,
         number: u32,
     ) -> anyhow::Result<()> {
-        board.told.store(0, Ordering::Release);
+        board.notified.store(0, Ordering::Release);
         // Later pushes are attributed to this change. Change numbers start at 1; 0 means "never notified".
         board.round.store(number, Ordering::Release);
         let sent_us = board.now_us();
         subject.change(number).await?;
-        record(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
+        record_latency(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
         // After a timeout the missing clients are counted below.
-        let _ = timeout(NOTIFICATION_TIMEOUT, board.all_told.notified()).await;
+        let _ = timeout(NOTIFICATION_TIMEOUT, board.all_notified.notified()).await;
         let mut last_us = 0;
         for slot in slots {
             if slot.round.load(Ordering::Acquire) != number {
@@ -262,10 +262,10 @@ impl FanoutSamples {
                 continue;
             }
             let took_us = slot.at_us.load(Ordering::Acquire).saturating_sub(sent_us);
-            record(&mut self.told, Duration::from_micros(took_us));
+            record_latency(&mut self.notified, Duration::from_micros(took_us));
             last_us = last_us.max(took_us);
         }
-        record(&mut self.last, Duration::from_micros(last_us));
+        record_latency(&mut self.last, Duration::from_micros(last_us));
         sleep(S::PAUSE).await;
         Ok(())
     }
@@ -312,13 +312,13 @@ mod tests {
         let slot = LastNotification::default();
         let counts = || {
             (
-                board.told.load(Ordering::Relaxed),
+                board.notified.load(Ordering::Relaxed),
                 board.repeated.load(Ordering::Relaxed),
             )
         };
         let read = |bytes| Payload::decode(bytes).expect("a payload");
-        let ours = read(proto::nacos::payload(&ConfigChangeNotifyRequest::default()));
-        let others = read(proto::nacos::payload(&NotifySubscriberRequest::default()));
+        let ours = read(proto::nacos::encode_payload(&ConfigChangeNotifyRequest::default()));
+        let others = read(proto::nacos::encode_payload(&NotifySubscriberRequest::default()));
         board.record_push(&slot, &others);
         assert_eq!(counts(), (0, 0));
         board.record_push(&slot, &ours);

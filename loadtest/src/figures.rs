@@ -18,7 +18,7 @@ pub fn histogram() -> Histogram<u64> {
 }
 
 /// Records a latency, clamped to the histogram's maximum.
-pub fn record(histogram: &mut Histogram<u64>, latency: Duration) {
+pub fn record_latency(histogram: &mut Histogram<u64>, latency: Duration) {
     let micros = u64::try_from(latency.as_micros()).unwrap_or(LATENCY_MICROS_MAX);
     histogram.saturating_record(micros.max(1));
 }

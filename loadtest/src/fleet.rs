@@ -19,8 +19,8 @@ use serde::Serialize;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success};
+use crate::figures::{Latency, histogram, record_latency};
+use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
 use crate::http::Connection;
 use crate::logins::{login, publish, read_request};
 use crate::sessions::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
@@ -134,7 +134,7 @@ async fn start_fleet(plan: &FleetPlan, account: &(String, String)) -> anyhow::Re
     for _ in 0..plan.clients {
         let (address, (user, password)) = (plan.address, account.clone());
         starting.spawn(async move {
-            let started = timeout(APPLICATION_TIMEOUT, start(address, &user, &password)).await;
+            let started = timeout(APPLICATION_TIMEOUT, start_application(address, &user, &password)).await;
             started.context("request timed out")?
         });
     }
@@ -146,22 +146,22 @@ async fn start_fleet(plan: &FleetPlan, account: &(String, String)) -> anyhow::Re
     Ok(begun.elapsed())
 }
 
-async fn start(address: SocketAddr, user: &str, password: &str) -> anyhow::Result<Sdk> {
+async fn start_application(address: SocketAddr, user: &str, password: &str) -> anyhow::Result<SdkClient> {
     let token = login(address, user, password).await?;
-    let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
+    let mut sdk = SdkClient::open(grpc_address(address), ignore_pushes()).await?;
     let request = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),
         ..ConfigQueryRequest::default()
     };
-    let answer = sdk
+    let response = sdk
         .call(request_frame(&request, &[("accessToken", &token)], ""))
         .await?;
-    parse_success::<ConfigQueryResponse<'_>>(&answer)?;
+    parse_success::<ConfigQueryResponse<'_>>(&response)?;
     Ok(sdk)
 }
 
-/// Runs [`read`] on a dedicated thread, so that reads are not delayed by the applications in this process.
+/// Runs [`read_at_constant_rate`] on a dedicated thread, so that reads are not delayed by the applications in this process.
 fn spawn_reader(
     address: SocketAddr,
     request: Vec<u8>,
@@ -171,12 +171,12 @@ fn spawn_reader(
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        runtime.block_on(read(address, request, is_over))
+        runtime.block_on(read_at_constant_rate(address, request, is_over))
     })
 }
 
 /// Reads at a constant rate until the fleet has started. A late response counts for each read that it delays.
-async fn read(
+async fn read_at_constant_rate(
     address: SocketAddr,
     request: Vec<u8>,
     is_over: Arc<AtomicBool>,
@@ -191,9 +191,9 @@ async fn read(
             while !is_over.load(Ordering::Relaxed) {
                 let due = begin + Duration::from_secs_f64(number / READS_PER_SECOND);
                 sleep_until(due).await;
-                let answer = connection.exchange(&request).await?;
-                anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
-                record(&mut times, due.elapsed());
+                let response = connection.exchange(&request).await?;
+                anyhow::ensure!(response.status == 200, "{} {}", response.status, response.text());
+                record_latency(&mut times, due.elapsed());
                 number += 1.0;
             }
             anyhow::Ok(times)

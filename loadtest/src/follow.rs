@@ -16,9 +16,9 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::sides::RegistryClient;
-pub use self::sides::Server;
+pub use self::sides::ServerBinary;
 use crate::content::SeededRng;
-use crate::grpc::{Sdk, grpc_address, ignore_pushes};
+use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
 use crate::process::ScratchDir;
 use crate::procfs;
@@ -41,7 +41,7 @@ pub struct RegistrySyncPlan {
     /// Path to the rnacos binary.
     pub server: PathBuf,
     /// The remote server to sync with.
-    pub followed: Server,
+    pub remote: ServerBinary,
     /// Number of configs on the remote server.
     pub configs: u32,
     /// Number of services. Half of them are registered on each side.
@@ -53,7 +53,7 @@ pub struct RegistrySyncPlan {
     /// Number of changes of each type.
     pub changes: usize,
     /// Duration of the idle period in which CPU time is measured.
-    pub rest: Duration,
+    pub idle_period: Duration,
 }
 
 /// Propagation delay of one type of change.
@@ -153,11 +153,11 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
         plan.changes * 10
     );
     let scratch = ScratchDir::new(None, "loadtest-follow")?;
-    let ours = Server {
+    let ours = ServerBinary {
         path: plan.server.clone(),
         is_r_nacos: false,
     };
-    let there = plan.followed.start(1, &scratch.path().join("there")).await?;
+    let there = plan.remote.start(1, &scratch.path().join("there")).await?;
     let here = ours.start(1, &scratch.path().join("here")).await?;
     let (there_at, here_at): (SocketAddr, SocketAddr) =
         (there.addresses[0].parse()?, here.addresses[0].parse()?);
@@ -186,14 +186,14 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
         .iter()
         .map(|pids| procfs::usage(pids))
         .collect::<Result<Vec<_>, _>>()?;
-    sleep(plan.rest).await;
+    sleep(plan.idle_period).await;
     let mut costs = Vec::new();
-    for (number, name) in [ours.peer(1).name, plan.followed.peer(1).name]
+    for (number, name) in [ours.to_peer(1).name, plan.remote.to_peer(1).name]
         .into_iter()
         .enumerate()
     {
         let now = procfs::usage(&pids[number])?;
-        let rest = now.since(resting[number]).cpu.as_secs_f64() / plan.rest.as_secs_f64().max(1e-3);
+        let rest = now.since(resting[number]).cpu.as_secs_f64() / plan.idle_period.as_secs_f64().max(1e-3);
         costs.push(ServerCosts {
             server: name,
             copy_cpu_seconds: copied[number].since(before[number]).cpu.as_secs_f64(),
@@ -219,25 +219,25 @@ fn data_id(number: u32) -> String {
     format!("load.follow.{number}")
 }
 
-fn service(number: u32) -> String {
+fn service_name(number: u32) -> String {
     format!("load.follow.{number}")
 }
 
 /// Returns the number of an instance, from which its address is derived.
-fn instance(service: u32, number: u32, plan: &RegistrySyncPlan) -> u32 {
+fn instance_index(service: u32, number: u32, plan: &RegistrySyncPlan) -> u32 {
     service * plan.instances + number
 }
 
 async fn fill_configs(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<()> {
     let fillers = (0..FILL_CONNECTIONS).map(|filler| async move {
-        let (mut asker, mut dice) = (RegistryClient::new(at), SeededRng::new(filler as u64));
+        let (mut requester, mut rng) = (RegistryClient::new(at), SeededRng::new(filler as u64));
         for number in (0..plan.configs).skip(filler).step_by(FILL_CONNECTIONS) {
             let mut content = String::with_capacity(plan.size + 16);
             while content.len() < plan.size {
-                content.push_str(&format!("{:016x}", dice.next_u64()));
+                content.push_str(&format!("{:016x}", rng.next_u64()));
             }
             content.truncate(plan.size);
-            asker.publish(&data_id(number), &content).await?;
+            requester.publish(&data_id(number), &content).await?;
         }
         anyhow::Ok(())
     });
@@ -249,14 +249,14 @@ async fn register_all(
     at: SocketAddr,
     services: std::ops::Range<u32>,
     plan: &RegistrySyncPlan,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     let owners = (0..plan.instances).map(|number| {
         let services = services.clone();
         async move {
-            let mut sdk = Sdk::open(grpc_address(at), ignore_pushes()).await?;
+            let mut sdk = SdkClient::open(grpc_address(at), ignore_pushes()).await?;
             for service_number in services {
-                let instance = instance(service_number, number, plan);
-                register(&mut sdk, &service(service_number), instance, &[]).await?;
+                let instance = instance_index(service_number, number, plan);
+                register(&mut sdk, &service_name(service_number), instance, &[]).await?;
             }
             anyhow::Ok(sdk)
         }
@@ -269,7 +269,7 @@ async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryCl
     let rest = u64::from(plan.services * plan.instances) - half;
     let started = Instant::now();
     loop {
-        let status = console.status().await?;
+        let status = console.sync_status().await?;
         let count = |name: &str| status.get(name).and_then(Value::as_u64).unwrap_or_default();
         // The readiness probe of each server also counts as a config.
         let has_all = count("configs") >= u64::from(plan.configs)
@@ -301,11 +301,11 @@ async fn measure_propagation(
             created.push(config_propagation_time(from, to, &format!("{key}.new.{side}"), "created").await?);
             let mut reader = RegistryClient::new(to);
 
-            let name = service(change as u32 % plan.services.max(1));
-            let mut guest = Sdk::open(grpc_address(from), ignore_pushes()).await?;
+            let name = service_name(change as u32 % plan.services.max(1));
+            let mut guest = SdkClient::open(grpc_address(from), ignore_pushes()).await?;
             register(&mut guest, &name, PROBE_INSTANCE, &[]).await?;
             let lists_it = async |reader: &mut RegistryClient| {
-                let listed = reader.instances(&name).await?.unwrap_or_default();
+                let listed = reader.list_instances(&name).await?.unwrap_or_default();
                 anyhow::Ok(listed.contains(&PROBE_INSTANCE))
             };
             comings.push(
@@ -315,7 +315,7 @@ async fn measure_propagation(
             );
             drop(guest);
             let has_forgotten = async |reader: &mut RegistryClient| {
-                let listed = reader.instances(&name).await?;
+                let listed = reader.list_instances(&name).await?;
                 anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&PROBE_INSTANCE)))
             };
             // r-nacos can take 18 s to notice that a client has disconnected.
@@ -349,7 +349,7 @@ async fn config_propagation_time(
 ) -> anyhow::Result<Duration> {
     RegistryClient::new(from).publish(key, content).await?;
     let has_it =
-        async |reader: &mut RegistryClient| anyhow::Ok(reader.config(key).await?.as_deref() == Some(content));
+        async |reader: &mut RegistryClient| anyhow::Ok(reader.get_config(key).await?.as_deref() == Some(content));
     let arrived = time_until_visible(&mut RegistryClient::new(to), has_it).await;
     arrived.with_context(|| key.to_owned())
 }
@@ -385,10 +385,10 @@ async fn time_until_visible(
 /// Counts the instances that are missing from a registry.
 async fn count_missing_instances(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<u64> {
     let readers = (0..FILL_CONNECTIONS).map(|reader| async move {
-        let (mut asker, mut missing) = (RegistryClient::new(at), 0);
+        let (mut requester, mut missing) = (RegistryClient::new(at), 0);
         for number in (0..plan.services).skip(reader).step_by(FILL_CONNECTIONS) {
-            let listed = asker.instances(&service(number)).await?.unwrap_or_default();
-            let wanted = (0..plan.instances).map(|one| instance(number, one, plan));
+            let listed = requester.list_instances(&service_name(number)).await?.unwrap_or_default();
+            let wanted = (0..plan.instances).map(|one| instance_index(number, one, plan));
             missing += wanted.filter(|one| !listed.contains(one)).count() as u64;
         }
         anyhow::Ok(missing)

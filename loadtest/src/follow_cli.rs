@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::follow::migration::{self, MigrationPlan};
-use loadtest::follow::{self, RegistrySyncPlan, Server};
+use loadtest::follow::{self, RegistrySyncPlan, ServerBinary};
 
 use crate::print_line;
 
@@ -63,19 +63,19 @@ pub(crate) struct MigrationArguments {
 }
 
 pub(crate) async fn run(arguments: SyncArguments) -> anyhow::Result<()> {
-    let followed = Server {
+    let remote = ServerBinary {
         is_r_nacos: arguments.r_nacos.is_some(),
         path: arguments.r_nacos.unwrap_or_else(|| arguments.server.clone()),
     };
     let figures = follow::run(&RegistrySyncPlan {
         server: arguments.server,
-        followed,
+        remote,
         configs: arguments.configs,
         services: arguments.services,
         instances: arguments.instances,
         size: arguments.size,
         changes: arguments.changes,
-        rest: Duration::from_secs_f64(arguments.rest),
+        idle_period: Duration::from_secs_f64(arguments.rest),
     })
     .await?;
     print_line(&if arguments.json {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::content::ContentGenerator;
 use crate::procfs;
-use crate::run::{Plan, resolve};
+use crate::run::{Plan, resolve_addresses};
 use crate::stored::{publish_all, read_back};
 
 /// Interval at which memory and disk usage are sampled while the node is idle.
@@ -45,15 +45,15 @@ pub struct Footprint {
     /// Number of configs that could not be read back correctly.
     pub unreadable: u64,
     /// Measurements of the empty server; `None` unless the harness started it.
-    pub empty: Option<StartupFigures>,
+    pub empty: Option<StartupStats>,
     /// Measurements after a restart with the same data directory; `None` unless the harness started the
     /// server.
-    pub again: Option<StartupFigures>,
+    pub again: Option<StartupStats>,
 }
 
 /// Measurements of one server start.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct StartupFigures {
+pub struct StartupStats {
     /// Time from the start of the process until it returned acknowledged data, in seconds.
     pub seconds: f64,
     /// Resident memory a few seconds after startup.
@@ -67,7 +67,7 @@ pub struct StartupFigures {
 /// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `dir` are its processes and data
 /// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
 pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
-    let addresses = resolve(&plan.addresses)?;
+    let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;
     let started = Instant::now();
@@ -88,10 +88,10 @@ pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyh
         fill_seconds,
         server_cpu_us_per_write: cpu.as_secs_f64() * 1e6 / f64::from(plan.keys.max(1)),
         settle_seconds: settle.as_secs_f64(),
-        rss_mib: mib(usage.rss_bytes),
-        rss_peak_mib: mib(usage.rss_peak_bytes),
-        disk_mib: mib(disk),
-        disk_peak_mib: mib(disk_peak.max(disk)),
+        rss_mib: bytes_to_mib(usage.rss_bytes),
+        rss_peak_mib: bytes_to_mib(usage.rss_peak_bytes),
+        disk_mib: bytes_to_mib(disk),
+        disk_peak_mib: bytes_to_mib(disk_peak.max(disk)),
         unreadable: count_unreadable_configs(plan, &contents).await?,
         empty: None,
         again: None,
@@ -104,11 +104,11 @@ pub async fn measure_start(
     dir: &Path,
     seconds: f64,
     filled: bool,
-) -> anyhow::Result<StartupFigures> {
-    let mut start = StartupFigures {
+) -> anyhow::Result<StartupStats> {
+    let mut start = StartupStats {
         seconds,
-        rss_mib: mib(procfs::usage(&plan.pids)?.rss_bytes),
-        disk_mib: mib(disk_bytes(dir)?),
+        rss_mib: bytes_to_mib(procfs::usage(&plan.pids)?.rss_bytes),
+        disk_mib: bytes_to_mib(disk_bytes(dir)?),
         unreadable: 0,
     };
     if filled {
@@ -121,7 +121,7 @@ pub async fn measure_start(
 /// Counts the configs that cannot be read back correctly.
 async fn count_unreadable_configs(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
-    let errors = read_back(plan, &resolve(&plan.addresses)?, contents, &published).await?;
+    let errors = read_back(plan, &resolve_addresses(&plan.addresses)?, contents, &published).await?;
     Ok(errors.lost)
 }
 
@@ -179,7 +179,7 @@ pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
     Ok(sum)
 }
 
-fn mib(bytes: u64) -> f64 {
+fn bytes_to_mib(bytes: u64) -> f64 {
     #[expect(
         clippy::cast_precision_loss,
         reason = "the values are far below 2^52, so they fit in an f64 exactly"

@@ -51,7 +51,7 @@ pub async fn compare_restored(nodes: NodePair<'_>) -> anyhow::Result<Step> {
 async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result<Cost> {
     let cpu_us =
         |node: &GrowingServer| procfs::usage(&node.plan.pids).map(|usage| usage.cpu.as_secs_f64() * 1e6);
-    settle(nodes).await?;
+    wait_until_idle(nodes).await?;
     let before = [cpu_us(nodes[0])?, cpu_us(nodes[1])?];
     for (slice, inserted) in (0..count).step_by(WRITES_PER_SLICE as usize).enumerate() {
         for index in alternating_order(2, slice) {
@@ -60,7 +60,7 @@ async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result
                 .await?;
         }
     }
-    settle(nodes).await?;
+    wait_until_idle(nodes).await?;
     let used = [cpu_us(nodes[0])? - before[0], cpu_us(nodes[1])? - before[1]];
     Ok(Cost::from_pairs(
         "insert",
@@ -69,7 +69,7 @@ async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result
 }
 
 async fn compare_filled(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Result<Step> {
-    settle(&nodes).await?;
+    wait_until_idle(&nodes).await?;
     let memory = [nodes[0].bytes_per_config()?, nodes[1].bytes_per_config()?];
     let mut updates = [[0.0; 2]; UPDATE_SLICES];
     for (slice, pair) in updates.iter_mut().enumerate() {
@@ -77,7 +77,7 @@ async fn compare_filled(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Res
             pair[index] = nodes[index].sample_update(WRITES_PER_SLICE).await?;
         }
     }
-    settle(&nodes).await?;
+    wait_until_idle(&nodes).await?;
     // The queries are interleaved too, so that a few busy seconds do not affect all samples of one query.
     let mut queries = QUERIES.map(|(query, name)| (query, name, vec![[0.0; 2]; query_slices]));
     for slice in 0..query_slices {
@@ -97,6 +97,6 @@ async fn compare_filled(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Res
     })
 }
 
-async fn settle([large, reference]: &NodePair<'_>) -> anyhow::Result<()> {
+async fn wait_until_idle([large, reference]: &NodePair<'_>) -> anyhow::Result<()> {
     tokio::try_join!(large.settle(), reference.settle()).map(drop)
 }

@@ -13,7 +13,7 @@ use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
 use loadtest::run::{Plan, VerificationLevel, Workload};
 
-use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
+use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
 
 #[derive(Debug, Args)]
 pub(super) struct GrowthArguments {
@@ -45,7 +45,7 @@ pub(super) struct GrowthArguments {
 }
 
 /// Runs the growth test once per core count. Fails if a cost grows with the number of configs.
-pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
+pub(super) async fn run_growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     anyhow::ensure!(
         arguments.configs / 2 >= arguments.step,
         "--configs must be at least twice --step"
@@ -96,7 +96,7 @@ async fn check(
 ) -> anyhow::Result<Vec<String>> {
     let run_dir = ScratchDir::new(Some(dir), "run")?;
     let dir = run_dir.path();
-    let start_node = || start(arguments, binary, dir, preload, reported.to_owned());
+    let start_node = || start_server(arguments, binary, dir, preload, reported.to_owned());
     let (mut server, child, scratch) = start_node().await?;
     let step_count = MEASURED_STEPS.min(arguments.configs / arguments.step - 1);
     server
@@ -107,28 +107,28 @@ async fn check(
         // Measuring inserts fills the reference node, so each step needs a new one.
         let mut reference = start_node().await?;
         let step = grow_and_compare([&mut server, &mut reference.0], arguments.step).await?;
-        report(arguments, &step)?;
+        print_step(arguments, &step)?;
         steps.push(step);
     }
     let (file, port) = (
         dir.join("backup"),
         server.plan.addresses[0].parse::<SocketAddr>()?.port(),
     );
-    command(&node(binary, port, &scratch, None)?, "backup", &file)?;
+    run_subcommand(&node_program(binary, port, &scratch, None)?, "backup", &file)?;
     drop((child, scratch));
     let (scratch, port) = (
         ScratchDir::new(Some(dir), "restored")?,
         ports::free_port_pairs(1)?[0],
     );
-    let program = node(binary, port, &scratch, preload)?;
-    command(&program, "restore", &file)?;
+    let program = node_program(binary, port, &scratch, preload)?;
+    run_subcommand(&program, "restore", &file)?;
     let address = SocketAddr::from(([127, 0, 0, 1], port));
     let child = start_and_wait(&program, &address.to_string()).await?;
     server.switch_server(format!("restored, {reported}"), address, child.pid());
     let mut reference = start_node().await?;
     reference.0.insert(arguments.step).await?;
     let restored = compare_restored([&mut server, &mut reference.0]).await?;
-    report(arguments, &restored)?;
+    print_step(arguments, &restored)?;
     let after_restore = excessive_growth(&[restored])
         .into_iter()
         .map(|cost| format!("after a restore: {cost}"));
@@ -136,7 +136,7 @@ async fn check(
     Ok(failures.map(|cost| format!("{reported}: {cost}")).collect())
 }
 
-fn report(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
+fn print_step(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
     Ok(print_line(&if arguments.json {
         serde_json::to_string(step)?
     } else {
@@ -144,15 +144,15 @@ fn report(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
     })?)
 }
 
-fn node(binary: &Path, port: u16, scratch: &ScratchDir, preload: Option<&Path>) -> anyhow::Result<Program> {
-    let mut program = single_node(binary, port, scratch)?;
+fn node_program(binary: &Path, port: u16, scratch: &ScratchDir, preload: Option<&Path>) -> anyhow::Result<Program> {
+    let mut program = single_node_program(binary, port, scratch)?;
     let preload = preload.map(|path| ("LD_PRELOAD".to_owned(), path.to_string_lossy().into_owned()));
     program.environment.extend(preload);
     Ok(program)
 }
 
 /// Runs a subcommand of the server binary on a file, with the settings of this node.
-fn command(node: &Program, name: &str, file: &Path) -> anyhow::Result<()> {
+fn run_subcommand(node: &Program, name: &str, file: &Path) -> anyhow::Result<()> {
     let mut command = Command::new(&node.path);
     command.arg(name).arg(file).envs(node.environment.clone());
     let output = command.current_dir(&node.directory).output()?;
@@ -164,7 +164,7 @@ fn command(node: &Program, name: &str, file: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn start(
+async fn start_server(
     arguments: &GrowthArguments,
     binary: &Path,
     dir: &Path,
@@ -174,12 +174,12 @@ async fn start(
     let scratch = ScratchDir::new(Some(dir), "server")?;
     let port = ports::free_port_pairs(1)?[0];
     let address = format!("127.0.0.1:{port}");
-    let program = node(binary, port, &scratch, preload)?;
+    let program = node_program(binary, port, &scratch, preload)?;
     let child = start_and_wait(&program, &address).await?;
     let server = GrowingServer::new(Plan {
         name,
         addresses: vec![address],
-        work: Workload::Read,
+        workload: Workload::Read,
         connections: 1,
         duration: std::time::Duration::ZERO,
         warm_up: std::time::Duration::ZERO,

@@ -62,7 +62,7 @@ pub struct ClientOptions {
     pub offers_gzip: bool,
     /// Whether the client acknowledges compressed lists without decompressing them. The push handler is then not
     /// called.
-    pub skims: bool,
+    pub skips_decompression: bool,
 }
 
 impl ClientOptions {
@@ -71,7 +71,7 @@ impl ClientOptions {
         version: "rnacos-loadtest:1.0",
         module: "config",
         offers_gzip: false,
-        skims: false,
+        skips_decompression: false,
     };
 
     /// A generic naming client that triggers no SDK-specific server behaviour.
@@ -85,7 +85,7 @@ impl ClientOptions {
         version: "Nacos-Java-Client:v2.5.1",
         module: "naming",
         offers_gzip: true,
-        skims: false,
+        skips_decompression: false,
     };
 }
 
@@ -102,7 +102,7 @@ struct ConnectionState {
 }
 
 impl ConnectionState {
-    fn end(&self) {
+    fn mark_ended(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
         self.ended.notify_one();
     }
@@ -135,22 +135,22 @@ impl From<h2::Error> for CallError {
 }
 
 /// A registered connection. It is closed when this is dropped.
-pub struct Sdk {
+pub struct SdkClient {
     requests: SendRequest<Bytes>,
     unary: Uri,
     connection_id: String,
-    manner: ClientOptions,
+    options: ClientOptions,
     progress: Arc<ConnectionState>,
     tasks: [tokio::task::AbortHandle; 2],
 }
 
-impl fmt::Debug for Sdk {
+impl fmt::Debug for SdkClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Sdk").field(&self.connection_id).finish()
     }
 }
 
-impl Drop for Sdk {
+impl Drop for SdkClient {
     fn drop(&mut self) {
         for task in &self.tasks {
             task.abort();
@@ -164,14 +164,14 @@ pub fn grpc_address(http: SocketAddr) -> SocketAddr {
     SocketAddr::new(http.ip(), http.port() + GRPC_OFFSET)
 }
 
-impl Sdk {
+impl SdkClient {
     /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so the
     /// caller must set an overall timeout.
     pub async fn open(address: SocketAddr, on_push: PushHandler) -> Result<Self, CallError> {
         Self::open_with_options(ClientOptions::PLAIN, address, on_push).await
     }
 
-    /// Like [`Sdk::open`], with other client options.
+    /// Like [`SdkClient::open`], with other client options.
     pub async fn open_with_options(
         manner: ClientOptions,
         address: SocketAddr,
@@ -183,7 +183,7 @@ impl Sdk {
         Self::from_tcp_stream(socket, address, manner, on_push).await
     }
 
-    /// Like [`Sdk::open`], from this local address.
+    /// Like [`SdkClient::open`], from this local address.
     pub async fn open_from_address(
         source: IpAddr,
         address: SocketAddr,
@@ -212,7 +212,7 @@ impl Sdk {
         Self::register(socket, own_ip, address, manner, on_push).await
     }
 
-    /// Like [`Sdk::open`], over a stream from `source` that is connected already, for example with TLS. Pushes are ignored.
+    /// Like [`SdkClient::open`], over a stream from `source` that is connected already, for example with TLS. Pushes are ignored.
     pub async fn open_with_stream(
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         source: IpAddr,
@@ -225,7 +225,7 @@ impl Sdk {
         socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         own_ip: IpAddr,
         address: SocketAddr,
-        manner: ClientOptions,
+        options: ClientOptions,
         on_push: PushHandler,
     ) -> Result<Self, CallError> {
         let own_ip = own_ip.to_string();
@@ -240,20 +240,20 @@ impl Sdk {
         let driver = tokio::spawn(async move {
             // Ignore the connection error: the failing calls report it.
             let _ = connection.await;
-            of_driver.end();
+            of_driver.mark_ended();
         });
         let mut sdk = Self {
             requests,
             unary: uri(address, "/Request/request"),
             connection_id: String::new(),
-            manner,
+            options,
             progress,
             tasks: [driver.abort_handle(), driver.abort_handle()],
         };
-        let answer = sdk.send_request(&ServerCheckRequest::default()).await?;
-        let check: ServerCheckResponse<'_> = parse_success(&answer)?;
+        let response = sdk.send_request(&ServerCheckRequest::default()).await?;
+        let check: ServerCheckResponse<'_> = parse_success(&response)?;
         sdk.connection_id = check.connection_id.into_owned();
-        sdk.set_up(uri(address, "/BiRequestStream/requestBiStream"), own_ip, on_push)
+        sdk.send_connection_setup(uri(address, "/BiRequestStream/requestBiStream"), own_ip, on_push)
             .await?;
         sdk.wait_until_registered().await?;
         Ok(sdk)
@@ -290,23 +290,23 @@ impl Sdk {
         )
     }
 
-    async fn set_up(&mut self, stream: Uri, own_ip: String, on_push: PushHandler) -> Result<(), CallError> {
-        let (response, mut out) = self.request(stream).await?;
+    async fn send_connection_setup(&mut self, stream: Uri, own_ip: String, on_push: PushHandler) -> Result<(), CallError> {
+        let (response, mut out) = self.start_request(stream).await?;
         let setup = ConnectionSetupRequest {
-            client_version: self.manner.version.into(),
+            client_version: self.options.version.into(),
             labels: [
                 ("source".into(), "sdk".into()),
-                ("module".into(), self.manner.module.into()),
+                ("module".into(), self.options.module.into()),
                 ("AppName".into(), "loadtest".into()),
             ]
             .into(),
             ..Default::default()
         };
         out.send_data(nacos::request_frame(&setup, &[], &own_ip), false)?;
-        let (manner, progress) = (self.manner, Arc::clone(&self.progress));
+        let (manner, progress) = (self.options, Arc::clone(&self.progress));
         let pushes = tokio::spawn(async move {
             let _ = handle_pushes(response, out, manner, &progress, on_push).await;
-            progress.end();
+            progress.mark_ended();
         });
         self.tasks[1] = pushes.abort_handle();
         Ok(())
@@ -315,8 +315,8 @@ impl Sdk {
     async fn wait_until_registered(&mut self) -> Result<(), CallError> {
         let deadline = Instant::now() + REGISTER_TIMEOUT;
         loop {
-            let answer = self.send_request(&HealthCheckRequest::default()).await?;
-            match parse_success::<HealthCheckResponse<'_>>(&answer) {
+            let response = self.send_request(&HealthCheckRequest::default()).await?;
+            match parse_success::<HealthCheckResponse<'_>>(&response) {
                 Ok(_) => return Ok(()),
                 Err(error) if Instant::now() > deadline => return Err(error),
                 Err(_) => sleep(REGISTER_POLL_INTERVAL).await,
@@ -339,7 +339,7 @@ impl Sdk {
         self.exchange(frame, |chunk| decoder.push(chunk)).await?;
         let frame = decoder.next_frame().map_err(not_nacos_error)?;
         let frame = frame.ok_or_else(|| not_nacos_error("the response contains no message"))?;
-        decode_payload(frame, self.manner)
+        decode_payload(frame, self.options)
     }
 
     /// Sends a message as a unary call, and returns the wire size of the response. The response is discarded.
@@ -351,7 +351,7 @@ impl Sdk {
     }
 
     async fn exchange(&mut self, frame: Bytes, mut take: impl FnMut(Bytes)) -> Result<(), CallError> {
-        let (response, mut out) = self.request(self.unary.clone()).await?;
+        let (response, mut out) = self.start_request(self.unary.clone()).await?;
         out.send_data(frame, true)?;
         let response = response.await?;
         let (head, mut body) = response.into_parts();
@@ -367,12 +367,12 @@ impl Sdk {
         body.trailers().await?.as_ref().map_or(Ok(()), check_status)
     }
 
-    async fn request(&mut self, uri: Uri) -> Result<(ResponseFuture, SendStream<Bytes>), CallError> {
+    async fn start_request(&mut self, uri: Uri) -> Result<(ResponseFuture, SendStream<Bytes>), CallError> {
         poll_fn(|context| self.requests.poll_ready(context)).await?;
         let mut request = Request::post(uri)
             .header("content-type", "application/grpc")
             .header("te", "trailers");
-        if self.manner.offers_gzip {
+        if self.options.offers_gzip {
             request = request.header("grpc-accept-encoding", "gzip");
         }
         let request = request
@@ -449,22 +449,22 @@ fn encode_success_response<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> 
 
 /// Parses the response if it has this type and reports success.
 pub fn parse_success<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
-    answer: &'a Payload,
+    response: &'a Payload,
 ) -> Result<R, CallError> {
     let refused = || {
-        let shown = answer.json().get(..200).unwrap_or(answer.json());
+        let shown = response.json().get(..200).unwrap_or(response.json());
         let shown = String::from_utf8_lossy(shown);
         CallError::NotNacos(format!(
             "got {}, expected {}: {shown}",
-            answer.type_name(),
+            response.type_name(),
             R::TYPE
         ))
     };
-    let outcome: remote::Ack<'_> = answer.read().map_err(|_| refused())?;
-    if answer.type_name() != R::TYPE || outcome.result_code != SUCCESS {
+    let outcome: remote::Ack<'_> = response.read().map_err(|_| refused())?;
+    if response.type_name() != R::TYPE || outcome.result_code != SUCCESS {
         return Err(refused());
     }
-    answer.read().map_err(|_| refused())
+    response.read().map_err(|_| refused())
 }
 
 /// Reads and acknowledges pushes until the stream ends.
@@ -485,7 +485,7 @@ async fn handle_pushes(
             .fetch_add(chunk.len() as u64, Ordering::Relaxed);
         decoder.push(chunk);
         while let Some(frame) = decoder.next_frame().map_err(not_nacos_error)? {
-            let (answer, is_list) = if frame.compressed && manner.skims {
+            let (answer, is_list) = if frame.compressed && manner.skips_decompression {
                 (Some(ack_for_compressed_push(&frame)?), true)
             } else {
                 let push = decode_payload(frame, manner)?;
@@ -542,7 +542,7 @@ pub async fn wait_until_open(http: &[SocketAddr]) -> anyhow::Result<()> {
     for address in http {
         let deadline = Instant::now() + OPEN_TIMEOUT;
         loop {
-            let opened = Sdk::open(grpc_address(*address), ignore_pushes());
+            let opened = SdkClient::open(grpc_address(*address), ignore_pushes());
             match tokio::time::timeout(OPEN_TIMEOUT, opened).await {
                 Ok(Ok(_)) => break,
                 Ok(Err(error)) if Instant::now() > deadline => {

@@ -9,19 +9,19 @@ use proto::nacos::config::{
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::content::ContentGenerator;
-use crate::grpc::{CallError, ClientOptions, Sdk, ignore_pushes, parse_success};
+use crate::grpc::{CallError, ClientOptions, SdkClient, ignore_pushes, parse_success};
 use crate::run::{GROUP, OperationError, VerificationLevel, Workload, classify_call_error};
 
 /// The gRPC connection of one client. It is opened on demand.
 #[derive(Debug)]
 pub(crate) struct GrpcConnection {
     address: SocketAddr,
-    manner: ClientOptions,
-    sdk: Option<Sdk>,
+    options: ClientOptions,
+    sdk: Option<SdkClient>,
 }
 
 /// The key, version and size that a response is verified against.
-pub(crate) struct Expected<'a> {
+pub(crate) struct ExpectedResponse<'a> {
     pub(crate) contents: &'a ContentGenerator,
     pub(crate) key: u32,
     pub(crate) version: u32,
@@ -32,14 +32,14 @@ pub(crate) struct Expected<'a> {
 impl GrpcConnection {
     /// Creates a client for a gRPC address, without connecting.
     pub(crate) fn new(address: SocketAddr, work: Workload) -> Self {
-        let manner = if work.is_naming() {
+        let options = if work.is_naming() {
             ClientOptions::NAMING
         } else {
             ClientOptions::PLAIN
         };
         Self {
             address,
-            manner,
+            options,
             sdk: None,
         }
     }
@@ -50,9 +50,9 @@ impl GrpcConnection {
     }
 
     /// Returns the connection, and opens one if there is none.
-    pub(crate) async fn sdk(&mut self) -> Result<&mut Sdk, OperationError> {
+    pub(crate) async fn get_or_connect(&mut self) -> Result<&mut SdkClient, OperationError> {
         if self.sdk.as_ref().is_none_or(|sdk| !sdk.is_usable()) {
-            self.sdk = Some(Sdk::open_with_options(self.manner, self.address, ignore_pushes()).await?);
+            self.sdk = Some(SdkClient::open_with_options(self.options, self.address, ignore_pushes()).await?);
         }
         self.sdk
             .as_mut()
@@ -65,9 +65,9 @@ impl GrpcConnection {
         work: Workload,
         data_id: &str,
         content: &[u8],
-        expected: Expected<'_>,
+        expected: ExpectedResponse<'_>,
     ) -> Result<(), OperationError> {
-        let sdk = self.sdk().await?;
+        let sdk = self.get_or_connect().await?;
         match work {
             Workload::GrpcWrite => {
                 let request = ConfigPublishRequest {
@@ -76,12 +76,12 @@ impl GrpcConnection {
                     content: String::from_utf8_lossy(content),
                     ..Default::default()
                 };
-                let answer = sdk.send_request(&request).await?;
-                parse_success::<ConfigPublishResponse<'_>>(&answer).map_err(classify_call_error)?;
+                let response = sdk.send_request(&request).await?;
+                parse_success::<ConfigPublishResponse<'_>>(&response).map_err(classify_call_error)?;
             }
             Workload::GrpcBeat => {
-                let answer = sdk.send_request(&HealthCheckRequest::default()).await?;
-                parse_success::<HealthCheckResponse<'_>>(&answer).map_err(classify_call_error)?;
+                let response = sdk.send_request(&HealthCheckRequest::default()).await?;
+                parse_success::<HealthCheckResponse<'_>>(&response).map_err(classify_call_error)?;
             }
             _ => {
                 let request = ConfigQueryRequest {
@@ -89,17 +89,17 @@ impl GrpcConnection {
                     group: GROUP.into(),
                     ..Default::default()
                 };
-                let answer = sdk.send_request(&request).await?;
-                expected.check_response(&answer)?;
+                let response = sdk.send_request(&request).await?;
+                expected.check_response(&response)?;
             }
         }
         Ok(())
     }
 }
 
-impl Expected<'_> {
-    fn check_response(&self, answer: &Payload) -> Result<(), OperationError> {
-        let found: ConfigQueryResponse<'_> = parse_success(answer).map_err(classify_call_error)?;
+impl ExpectedResponse<'_> {
+    fn check_response(&self, response: &Payload) -> Result<(), OperationError> {
+        let found: ConfigQueryResponse<'_> = parse_success(response).map_err(classify_call_error)?;
         let content = found.content.as_deref().unwrap_or_default().as_bytes();
         let right = match self.check {
             VerificationLevel::Content => self.contents.matches(self.key, self.version, content),
@@ -108,7 +108,7 @@ impl Expected<'_> {
         if right && found.md5.is_some() {
             return Ok(());
         }
-        let shown = answer.json().get(..200).unwrap_or(answer.json());
+        let shown = response.json().get(..200).unwrap_or(response.json());
         let shown = String::from_utf8_lossy(shown);
         Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }

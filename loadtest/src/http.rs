@@ -64,7 +64,7 @@ impl HttpResponse<'_> {
     /// Returns the value of the first header with this name, compared case-insensitively; `None` if there is none.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
-        header(self.head, name)
+        find_header(self.head, name)
     }
 
     /// Body as text. Bytes that are not UTF-8 are replaced.
@@ -89,7 +89,7 @@ pub struct Connection {
 }
 
 /// Offsets of the parts of a response in the buffer.
-struct Frame {
+struct ResponseLayout {
     status: u16,
     head_end: usize,
     body: Body,
@@ -150,15 +150,15 @@ impl Connection {
         })
     }
 
-    async fn read_response(&mut self) -> Result<(Frame, bool), ExchangeError> {
+    async fn read_response(&mut self) -> Result<(ResponseLayout, bool), ExchangeError> {
         let head_end = self.read_head().await?;
         let head = std::str::from_utf8(&self.inbound[..head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
-        let status = status(head).ok_or(ExchangeError::Malformed("invalid status line"))?;
-        let close = header(head, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+        let status = parse_status(head).ok_or(ExchangeError::Malformed("invalid status line"))?;
+        let close = find_header(head, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
         let chunked =
-            header(head, "transfer-encoding").is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
-        let length = match header(head, "content-length") {
+            find_header(head, "transfer-encoding").is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
+        let length = match find_header(head, "content-length") {
             Some(text) => Some(
                 text.parse::<usize>()
                     .map_err(|_| ExchangeError::Malformed("length"))?,
@@ -180,7 +180,7 @@ impl Connection {
         } else {
             self.read_to_end().await?;
             return Ok((
-                Frame {
+                ResponseLayout {
                     status,
                     head_end,
                     body: Body::Plain {
@@ -192,7 +192,7 @@ impl Connection {
             ));
         };
         Ok((
-            Frame {
+            ResponseLayout {
                 status,
                 head_end,
                 body,
@@ -206,7 +206,7 @@ impl Connection {
         let mut searched = 0_usize;
         loop {
             let from = searched.saturating_sub(3);
-            if let Some(at) = find(&self.inbound[from..], b"\r\n\r\n") {
+            if let Some(at) = find_bytes(&self.inbound[from..], b"\r\n\r\n") {
                 return Ok(from + at);
             }
             searched = self.inbound.len();
@@ -219,12 +219,12 @@ impl Connection {
         let mut at = start;
         loop {
             let line_end = loop {
-                if let Some(found) = find(&self.inbound[at.min(self.inbound.len())..], b"\r\n") {
+                if let Some(found) = find_bytes(&self.inbound[at.min(self.inbound.len())..], b"\r\n") {
                     break at + found;
                 }
                 self.read_more().await?;
             };
-            let size = chunk_size(&self.inbound[at..line_end])?;
+            let size = parse_chunk_size(&self.inbound[at..line_end])?;
             let from = line_end + 2;
             // After the last chunk come trailers, which the tested servers never send, and an empty line.
             while self.inbound.len() < from + size + 2 {
@@ -268,22 +268,22 @@ impl Connection {
     }
 }
 
-fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
+fn find_bytes(haystack: &[u8], needle: &[u8]) -> Option<usize> {
     haystack.windows(needle.len()).position(|window| window == needle)
 }
 
-fn status(head: &str) -> Option<u16> {
+fn parse_status(head: &str) -> Option<u16> {
     head.strip_prefix("HTTP/1.")?.get(2..5)?.parse().ok()
 }
 
-fn header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
+fn find_header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
     head.split("\r\n").skip(1).find_map(|line| {
         let (found, value) = line.split_once(':')?;
         found.eq_ignore_ascii_case(name).then(|| value.trim())
     })
 }
 
-fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
+fn parse_chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
     let text = std::str::from_utf8(line).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
     let digits = text.split(';').next().unwrap_or("").trim();
     let size =
@@ -339,7 +339,7 @@ fn push_encoded(out: &mut Vec<u8>, value: &[u8]) {
 
 /// Encodes names and values as a query or form.
 #[must_use]
-pub fn encode(pairs: &[(&str, &str)]) -> String {
+pub fn encode_form(pairs: &[(&str, &str)]) -> String {
     let mut out = Vec::new();
     for (name, value) in pairs {
         push_pair(&mut out, name, value.as_bytes());
@@ -352,7 +352,7 @@ mod tests {
     use super::*;
 
     /// Responds to every connection with the given bytes in pieces of `piece` bytes, then closes it.
-    async fn server(answer: &'static [u8], piece: usize) -> SocketAddr {
+    async fn start_mock_server(response: &'static [u8], piece: usize) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
             .await
             .expect("loopback");
@@ -361,7 +361,7 @@ mod tests {
             let (mut stream, _) = listener.accept().await.expect("a client");
             let mut request = [0_u8; 1024];
             let _ = stream.read(&mut request).await;
-            for part in answer.chunks(piece) {
+            for part in response.chunks(piece) {
                 stream.write_all(part).await.expect("client reads");
                 tokio::task::yield_now().await;
             }
@@ -373,11 +373,11 @@ mod tests {
         bytes: &'static [u8],
         piece: usize,
     ) -> Result<(u16, String, bool), ExchangeError> {
-        let mut connection = Connection::open(server(bytes, piece).await)
+        let mut connection = Connection::open(start_mock_server(bytes, piece).await)
             .await
             .expect("connects");
-        let answer = connection.exchange(b"GET / HTTP/1.1\r\n\r\n").await?;
-        let (status, text) = (answer.status, answer.text());
+        let response = connection.exchange(b"GET / HTTP/1.1\r\n\r\n").await?;
+        let (status, text) = (response.status, response.text());
         Ok((status, text, connection.is_usable()))
     }
 
@@ -422,7 +422,7 @@ mod tests {
     #[test]
     fn forms_are_percent_encoded() {
         assert_eq!(
-            encode(&[("dataId", "a b&c"), ("content", "ü=1\n")]),
+            encode_form(&[("dataId", "a b&c"), ("content", "ü=1\n")]),
             "dataId=a%20b%26c&content=%C3%BC%3D1%0A"
         );
     }

@@ -15,7 +15,7 @@ use loadtest::process::{Program, ScratchDir};
 use loadtest::run::{Plan, VerificationLevel, Workload};
 use loadtest::{ports, stored};
 
-use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
+use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
 
 /// File to which valgrind writes its counts.
 const COUNTS_FILE: &str = "counts";
@@ -76,12 +76,12 @@ async fn count_instructions(
 ) -> anyhow::Result<u64> {
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let address = SocketAddr::from(([127, 0, 0, 1], ports::free_port_pairs(1)?[0]));
-    let program = wrap_in_valgrind(single_node(server, address.port(), &scratch)?);
+    let program = wrap_in_valgrind(single_node_program(server, address.port(), &scratch)?);
     let mut child = start_and_wait(&program, &address.to_string()).await?;
     let plan = Plan {
         name: server.display().to_string(),
         addresses: vec![address.to_string()],
-        work: Workload::Write,
+        workload: Workload::Write,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,

@@ -14,8 +14,8 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::figures::{Latency, histogram, record};
-use crate::http::{Connection, encode, write_form};
+use crate::figures::{Latency, histogram, record_latency};
+use crate::http::{Connection, encode_form, write_form};
 use crate::procfs;
 use crate::run::CONFIGS_PATH;
 
@@ -52,9 +52,9 @@ pub struct ServerUnderTest {
 #[derive(Debug, Clone)]
 pub struct LoginsPlan {
     /// The server that enforces authentication. Its administrator is `nacos`.
-    pub guarded: ServerUnderTest,
+    pub with_auth: ServerUnderTest,
     /// The server without authentication.
-    pub open: ServerUnderTest,
+    pub without_auth: ServerUnderTest,
     /// Password of the administrator.
     pub password: String,
     /// Number of API tokens, which are used round-robin.
@@ -138,12 +138,12 @@ pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyh
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
     let mut request = Vec::new();
-    let form = encode(&[("required", "true"), ("force", "true"), ("accessToken", &admin)]);
+    let form = encode_form(&[("required", "true"), ("force", "true"), ("accessToken", &admin)]);
     let target = "/nacos/v3/console/rnacos/access/required";
     write_form(&mut request, "PUT", "loadtest", target, form.as_bytes());
     let mut connection = Connection::open(address).await?;
-    let answer = connection.exchange(&request).await?;
-    anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
+    let response = connection.exchange(&request).await?;
+    anyhow::ensure!(response.status == 200, "{} {}", response.status, response.text());
     Ok(())
 }
 
@@ -152,9 +152,9 @@ pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyh
 /// # Errors
 /// Fails if a server returns an unexpected response.
 pub async fn measure_logins(plan: &LoginsPlan) -> anyhow::Result<LoginResults> {
-    let admin = login(plan.guarded.address, "nacos", &plan.password).await?;
-    publish(plan.guarded.address, &admin).await?;
-    publish(plan.open.address, &admin).await?;
+    let admin = login(plan.with_auth.address, "nacos", &plan.password).await?;
+    publish(plan.with_auth.address, &admin).await?;
+    publish(plan.without_auth.address, &admin).await?;
     let api = create_api_tokens(plan, &admin).await?;
     let users = create_user_tokens(plan, &admin).await?;
     let costs = vec![
@@ -171,15 +171,15 @@ pub async fn measure_logins(plan: &LoginsPlan) -> anyhow::Result<LoginResults> {
 /// Posts a form and returns the response body. Fails unless the status is 200.
 async fn post(connection: &mut Connection, target: &str, form: &[(&str, &str)]) -> anyhow::Result<String> {
     let mut request = Vec::new();
-    write_form(&mut request, "POST", "loadtest", target, encode(form).as_bytes());
-    let answer = connection.exchange(&request).await?;
+    write_form(&mut request, "POST", "loadtest", target, encode_form(form).as_bytes());
+    let response = connection.exchange(&request).await?;
     anyhow::ensure!(
-        answer.status == 200,
+        response.status == 200,
         "{target}: {} {}",
-        answer.status,
-        answer.text()
+        response.status,
+        response.text()
     );
-    Ok(answer.text())
+    Ok(response.text())
 }
 
 pub(crate) async fn login(address: SocketAddr, user: &str, password: &str) -> anyhow::Result<String> {
@@ -214,7 +214,7 @@ async fn create_api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec
     const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
     let mut makers = Vec::new();
     for maker in 0..CONNECTIONS {
-        let (address, admin, count) = (plan.guarded.address, admin.to_owned(), plan.tokens);
+        let (address, admin, count) = (plan.with_auth.address, admin.to_owned(), plan.tokens);
         makers.push(tokio::spawn(async move {
             let mut connection = Connection::open(address).await?;
             let mut tokens = Vec::new();
@@ -241,7 +241,7 @@ async fn create_api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec
 /// Creates users with one permission each, and returns their login tokens.
 async fn create_user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
     const PASSWORD: &str = "correct horse";
-    let mut connection = Connection::open(plan.guarded.address).await?;
+    let mut connection = Connection::open(plan.with_auth.address).await?;
     let mut tokens = Vec::new();
     for number in 0..USERS {
         let name = format!("u{number}");
@@ -266,7 +266,7 @@ async fn create_user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Ve
             ];
             post(&mut connection, "/nacos/v1/auth/permissions", &permission).await?;
         }
-        tokens.push(login(plan.guarded.address, &name, PASSWORD).await?);
+        tokens.push(login(plan.with_auth.address, &name, PASSWORD).await?);
     }
     Ok(tokens)
 }
@@ -281,8 +281,8 @@ async fn measure_token_cost(
     let (mut open, mut guarded, mut differences) = (Vec::new(), Vec::new(), Vec::new());
     // The first round is not counted, since both servers warm up their caches.
     for round in 0..=ROUNDS {
-        let without = read_all(&plan.open, &tokens, each).await?;
-        let with = read_all(&plan.guarded, &tokens, each).await?;
+        let without = measure_read_cpu(&plan.without_auth, &tokens, each).await?;
+        let with = measure_read_cpu(&plan.with_auth, &tokens, each).await?;
         if round > 0 {
             open.push(without);
             guarded.push(with);
@@ -309,7 +309,7 @@ pub(crate) fn read_request(token: &str) -> Vec<u8> {
 }
 
 /// Sends this number of reads, using the tokens round-robin. Returns the CPU time of the server per read in µs.
-async fn read_all(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: usize) -> anyhow::Result<f64> {
+async fn measure_read_cpu(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: usize) -> anyhow::Result<f64> {
     let before = procfs::usage(&[subject.pid])?;
     let mut readers = Vec::new();
     for reader in 0..CONNECTIONS {
@@ -318,8 +318,8 @@ async fn read_all(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: u
             let mut connection = Connection::open(address).await?;
             for number in (reader..count).step_by(CONNECTIONS) {
                 let token = tokens.get(number % tokens.len()).context("no tokens available")?;
-                let answer = connection.exchange(&read_request(token)).await?;
-                anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
+                let response = connection.exchange(&read_request(token)).await?;
+                anyhow::ensure!(response.status == 200, "{} {}", response.status, response.text());
             }
             anyhow::Ok(())
         }));
@@ -356,7 +356,7 @@ where
                 }
                 sleep_until(due).await;
                 connection.exchange(&ask(number)).await?;
-                record(&mut times, due.elapsed());
+                record_latency(&mut times, due.elapsed());
                 done += 1;
             }
             anyhow::Ok((done, times))
@@ -373,11 +373,11 @@ where
 
 async fn measure_login_flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<FloodResult> {
     let request = read_request(admin);
-    let reads = call_at_constant_rate(plan.guarded.address, READS_PER_SECOND, move |_| request.clone());
+    let reads = call_at_constant_rate(plan.with_auth.address, READS_PER_SECOND, move |_| request.clone());
     let wrong = move |number: u64| {
         let name = format!("nobody{}", number % names.max(1) as u64);
         let mut request = Vec::new();
-        let form = encode(&[("username", &name), ("password", "wrong")]);
+        let form = encode_form(&[("username", &name), ("password", "wrong")]);
         write_form(&mut request, "POST", "loadtest", LOGIN_PATH, form.as_bytes());
         request
     };
@@ -386,7 +386,7 @@ async fn measure_login_flood(plan: &LoginsPlan, admin: &str, names: usize) -> an
     } else {
         FAILED_LOGINS_PER_SECOND
     };
-    let (reads, logins) = tokio::join!(reads, call_at_constant_rate(plan.guarded.address, rate, wrong));
+    let (reads, logins) = tokio::join!(reads, call_at_constant_rate(plan.with_auth.address, rate, wrong));
     Ok(FloodResult {
         names,
         logins: logins?.0,

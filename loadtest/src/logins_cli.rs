@@ -10,7 +10,7 @@ use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, meas
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -34,7 +34,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
     let mut running = Vec::new();
     for (port, applications) in ports::free_port_pairs(2)?.into_iter().zip([None, Some("false")]) {
         let scratch = ScratchDir::new(None, "loadtest-logins")?;
-        let mut program = single_node(&arguments.server, port, &scratch)?;
+        let mut program = single_node_program(&arguments.server, port, &scratch)?;
         let password = ("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned());
         program.environment.push(password);
         let applications =
@@ -49,14 +49,14 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         running.push((subject, child, scratch));
     }
     let mut subjects = running.iter().map(|(subject, ..)| subject.clone());
-    let (guarded, open) = subjects
+    let (with_auth, without_auth) = subjects
         .next()
         .zip(subjects.next())
         .context("expected two servers")?;
-    enforce_authentication(guarded.address, PASSWORD).await?;
+    enforce_authentication(with_auth.address, PASSWORD).await?;
     let plan = LoginsPlan {
-        guarded,
-        open,
+        with_auth,
+        without_auth,
         password: PASSWORD.to_owned(),
         tokens: arguments.tokens,
         checks: arguments.checks,

@@ -14,7 +14,7 @@ use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::footprint::{self, Footprint};
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
-use loadtest::process::{Child, Program, ScratchDir, describe};
+use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
 use loadtest::run::{Plan, VerificationLevel, Workload, run};
 use loadtest::sessions::{IdlePlan, hold_idle_connections};
 use loadtest::tools::{McpPollingPlan, measure_mcp_polling};
@@ -296,7 +296,7 @@ fn main() -> anyhow::Result<()> {
             Command::Idle(idle) => Box::pin(run_idle(idle)).await,
             Command::Tools(tools) => Box::pin(run_tools(tools)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
-            Command::Growth(growth) => Box::pin(growth_cli::growth(growth)).await,
+            Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
@@ -304,7 +304,7 @@ fn main() -> anyhow::Result<()> {
             Command::Fleet(fleet) => Box::pin(logins_cli::run_fleet(fleet)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
-            Command::Echo(echo) => loadtest::dns::echo(echo.port).await,
+            Command::Echo(echo) => loadtest::dns::run_echo_server(echo.port).await,
             Command::Floor(floor) => {
                 let plan = baseline_server::BaselineServerOptions {
                     content_bytes: floor.size,
@@ -341,7 +341,7 @@ impl Target {
         }
         let port = ports::free_port_pairs(1)?[0];
         let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait(&single_node(&self.server, port, &served._scratch)?, &address).await?;
+        let child = start_and_wait(&single_node_program(&self.server, port, &served._scratch)?, &address).await?;
         served.addresses.push(address);
         served.pids.push(child.pid());
         served._server = Some(child);
@@ -435,7 +435,7 @@ async fn run_load(arguments: ConfigArguments) -> anyhow::Result<()> {
         let plan = Plan {
             name: served.addresses.join(","),
             addresses: served.addresses.clone(),
-            work: *work,
+            workload: *work,
             connections: arguments.connections,
             duration: Duration::from_secs_f64(arguments.seconds),
             warm_up: Duration::from_secs_f64(arguments.warm_up),
@@ -470,7 +470,7 @@ async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Chil
             None => Ok(()),
             Some(status) => anyhow::bail!(
                 "the server exited ({}); output:\n{}",
-                describe(status),
+                describe_exit_status(status),
                 child.output()
             ),
         }
@@ -512,7 +512,7 @@ async fn footprint_of_spawned_server(
     let scratch = ScratchDir::new(None, "loadtest-footprint")?;
     let port = ports::free_port_pairs(1)?[0];
     let (address, dir) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
-    let program = single_node(&arguments.server, port, &scratch)?;
+    let program = single_node_program(&arguments.server, port, &scratch)?;
     let started = Instant::now();
     let mut child = start_and_wait(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
@@ -536,7 +536,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
     Plan {
         name: address.to_owned(),
         addresses: vec![address.to_owned()],
-        work: Workload::Read,
+        workload: Workload::Read,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,
@@ -550,7 +550,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
     }
 }
 
-fn single_node(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result<Program> {
+fn single_node_program(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result<Program> {
     let path = std::fs::canonicalize(server).with_context(|| {
         format!(
             "{} (build the server, or specify --server or --address)",
@@ -594,7 +594,7 @@ async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
     print_line(&if arguments.json {
         serde_json::to_string_pretty(&report)?
     } else {
-        report.table()
+        report.markdown_table()
     })?;
     let wrong: u64 = report.rows.iter().map(|row| row.errors).sum();
     anyhow::ensure!(

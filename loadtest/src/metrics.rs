@@ -11,7 +11,7 @@ use crate::http::{Connection, write_request};
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sum of a metric over all its labels, from the server's `/metrics`; `None` if it does not exist.
-pub async fn metric(address: SocketAddr, name: &str) -> Option<f64> {
+pub async fn fetch_metric(address: SocketAddr, name: &str) -> Option<f64> {
     metric_sum(&metrics_text(address).await?, name)
 }
 
@@ -23,14 +23,14 @@ pub async fn metrics_text(address: SocketAddr) -> Option<String> {
         .await
         .ok()?
         .ok()?;
-    let answer = timeout(SCRAPE_TIMEOUT, connection.exchange(&request))
+    let response = timeout(SCRAPE_TIMEOUT, connection.exchange(&request))
         .await
         .ok()?
         .ok()?;
-    if answer.status != 200 {
+    if response.status != 200 {
         return None;
     }
-    Some(answer.text())
+    Some(response.text())
 }
 
 /// Sum of a metric over all its labels in a text.

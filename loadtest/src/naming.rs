@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use proto::nacos::naming::{Instance, InstanceRequest, ServiceInfo};
 use serde::{Deserialize, Serialize};
 
-use crate::http::{encode, write_form, write_request};
+use crate::http::{encode_form, write_form, write_request};
 
 pub mod fanout;
 pub mod fill;
@@ -82,7 +82,7 @@ pub struct InstanceList<'a> {
 
 impl<'a> InstanceList<'a> {
     /// Parses a response body.
-    pub fn read(body: &'a [u8]) -> Result<Self, serde_json::Error> {
+    pub fn parse(body: &'a [u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(body)
     }
 
@@ -137,7 +137,7 @@ impl Registration<'_> {
         if with_metadata && !self.metadata.is_empty() {
             pairs.push(("metadata", self.metadata));
         }
-        encode(&pairs)
+        encode_form(&pairs)
     }
 
     /// Replaces the contents of `out` with an HTTP registration request.
@@ -169,7 +169,7 @@ impl Registration<'_> {
 
     /// Creates a gRPC request. `kind` is [`REGISTER`] or [`DEREGISTER`].
     #[must_use]
-    pub fn message<'m>(&'m self, kind: &'static str, metadata: &[(&'m str, &'m str)]) -> InstanceRequest<'m> {
+    pub fn grpc_request<'m>(&'m self, kind: &'static str, metadata: &[(&'m str, &'m str)]) -> InstanceRequest<'m> {
         InstanceRequest {
             namespace: NAMESPACE.into(),
             service_name: self.service.into(),
@@ -191,7 +191,7 @@ impl Registration<'_> {
 
 /// Writes a request for all instances of a service, including unhealthy ones.
 pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
-    let query = encode(&[
+    let query = encode_form(&[
         ("serviceName", service),
         ("groupName", GROUP),
         // `healthyOnly` is set explicitly, since the default in r-nacos is true.
@@ -203,8 +203,8 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
 /// Returns the code in a heartbeat response: 10200, or 20404 if the server does not know the instance.
 #[must_use]
 pub fn heartbeat_code(body: &[u8]) -> Option<u64> {
-    let answer: serde_json::Value = serde_json::from_slice(body).ok()?;
-    answer.get("code")?.as_u64()
+    let response: serde_json::Value = serde_json::from_slice(body).ok()?;
+    response.get("code")?.as_u64()
 }
 
 /// Builds the JSON body of an HTTP instance list response, in Nacos' format.
@@ -245,11 +245,11 @@ mod tests {
     #[test]
     fn list_parsing_ignores_unknown_fields() {
         let text = list_json("s", [3, 1, 2].into_iter());
-        let listed = InstanceList::read(text.as_bytes()).expect("a list");
+        let listed = InstanceList::parse(text.as_bytes()).expect("a list");
         assert_eq!(listed.instances(), [1, 2, 3]);
         assert_eq!(listed.last_ref_time, 1_763_802_000_123);
         assert!(listed.hosts.iter().all(|host| host.healthy && host.port == PORT));
-        assert!(InstanceList::read(b"{}").is_err());
+        assert!(InstanceList::parse(b"{}").is_err());
     }
 
     #[test]

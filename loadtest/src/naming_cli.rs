@@ -286,13 +286,13 @@ pub(crate) async fn run_fill(arguments: FillArguments) -> anyhow::Result<()> {
     for _ in 0..arguments.servers.rounds.max(1) {
         for over in &arguments.over {
             let Some(comparison) = arguments.servers.comparison()? else {
-                missing += fill_one(&arguments, *over, arguments.servers.running_server()).await?;
+                missing += fill_server(&arguments, *over, arguments.servers.running_server()).await?;
                 continue;
             };
             for peer in &comparison.peers {
                 let scratch = ScratchDir::new(None, "loadtest-fill")?;
                 let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
-                missing += fill_one(&arguments, *over, tested).await?;
+                missing += fill_server(&arguments, *over, tested).await?;
             }
         }
     }
@@ -300,21 +300,21 @@ pub(crate) async fn run_fill(arguments: FillArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn fill_one(
+async fn fill_server(
     arguments: &FillArguments,
-    over: RegistrationProtocol,
+    protocol: RegistrationProtocol,
     mut tested: TestedServer,
 ) -> anyhow::Result<u64> {
     let plan = FillPlan {
         name: tested.name.clone(),
         addresses: tested.addresses.clone(),
         pids: tested.pids.clone(),
-        over,
+        protocol,
         instances: arguments.instances,
         services: arguments.services,
         connections: arguments.connections,
         settle: Duration::from_secs(10),
-        rest: Duration::from_secs_f64(arguments.rest),
+        idle_period: Duration::from_secs_f64(arguments.rest),
     };
     let mut full = filling::fill(plan).await?;
     let last = tested.addresses.len() - 1;

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::http::{Connection, encode, write_form, write_request};
+use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
@@ -175,7 +175,7 @@ impl RunningServer {
     pub fn check_alive(&mut self) -> anyhow::Result<()> {
         for (number, child) in self.children.iter_mut().enumerate() {
             if let Some(status) = child.exit_status()? {
-                let how = crate::process::describe(status);
+                let how = crate::process::describe_exit_status(status);
                 anyhow::bail!(
                     "{}: node {} exited ({how}); output:\n{}",
                     self.peer.name,
@@ -238,27 +238,27 @@ pub async fn wait_until_serving(
 async fn probe_readiness(address: &str, check: VerificationLevel) -> anyhow::Result<()> {
     let mut connection = Connection::open(address.parse()?).await?;
     let mut request = Vec::new();
-    let form = encode(&[
+    let form = encode_form(&[
         ("dataId", "loadtest.probe"),
         ("group", "loadtest"),
         ("content", "here"),
     ]);
     write_form(&mut request, "POST", address, CONFIGS_PATH, form.as_bytes());
-    let answer = connection.exchange(&request).await?;
+    let response = connection.exchange(&request).await?;
     anyhow::ensure!(
-        answer.status == 200 && answer.body == b"true",
+        response.status == 200 && response.body == b"true",
         "publish: {} {}",
-        answer.status,
-        answer.text()
+        response.status,
+        response.text()
     );
-    let query = encode(&[("dataId", "loadtest.probe"), ("group", "loadtest")]);
+    let query = encode_form(&[("dataId", "loadtest.probe"), ("group", "loadtest")]);
     write_request(&mut request, "GET", address, &format!("{CONFIGS_PATH}?{query}"));
-    let answer = connection.exchange(&request).await?;
-    let right = check == VerificationLevel::Length || answer.body == b"here";
-    if answer.status == 200 && right {
+    let response = connection.exchange(&request).await?;
+    let right = check == VerificationLevel::Length || response.body == b"here";
+    if response.status == 200 && right {
         return Ok(());
     }
-    Err(ReadBackFailed(format!("{} {}", answer.status, answer.text())).into())
+    Err(ReadBackFailed(format!("{} {}", response.status, response.text())).into())
 }
 
 #[cfg(test)]

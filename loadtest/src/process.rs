@@ -168,7 +168,7 @@ impl Drop for Child {
 
 /// Describes an exit status: `exit code 1`, `signal 9`.
 #[must_use]
-pub fn describe(status: ExitStatus) -> String {
+pub fn describe_exit_status(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (None, Some(signal)) => format!("signal {signal}"),
@@ -283,7 +283,7 @@ mod tests {
             .expect("waits")
             .expect("ends");
         assert_eq!(
-            (first.output().as_str(), describe(status).as_str()),
+            (first.output().as_str(), describe_exit_status(status).as_str()),
             ("hello\n", "exit code 3")
         );
         let mut second = shell(&scratch, "echo again").start().expect("starts");

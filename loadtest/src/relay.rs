@@ -64,7 +64,7 @@ async fn relay_connection(near: TcpStream, to: SocketAddr, delay: Duration) -> i
 }
 
 async fn forward_one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay: Duration) -> io::Result<()> {
-    let (sent, mut under_way) = mpsc::channel::<(Instant, Vec<u8>)>(IN_FLIGHT_MAX);
+    let (sent, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(IN_FLIGHT_MAX);
     let reading = async move {
         let mut piece = vec![0; CHUNK_BYTES];
         loop {
@@ -76,7 +76,7 @@ async fn forward_one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay:
         }
     };
     let writing = async move {
-        while let Some((arrives, piece)) = under_way.recv().await {
+        while let Some((arrives, piece)) = in_flight.recv().await {
             sleep_until(arrives).await;
             to.write_all(&piece).await?;
         }

@@ -10,11 +10,11 @@ use hdrhistogram::Histogram;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::content::{ContentGenerator, SeededRng};
-use crate::figures::{Errors, Latency, ResourceUsage, RunResults, histogram, record};
+use crate::figures::{Errors, Latency, ResourceUsage, RunResults, histogram, record_latency};
 use crate::grpc::{self, CallError};
-use crate::grpc_work::{Expected, GrpcConnection};
-use crate::http::{Connection, ExchangeError, encode, push_pair, write_form, write_request};
-use crate::metrics::metric;
+use crate::grpc_work::{ExpectedResponse, GrpcConnection};
+use crate::http::{Connection, ExchangeError, encode_form, push_pair, write_form, write_request};
+use crate::metrics::fetch_metric;
 use crate::naming::work::{self as naming, NamingClientState};
 use crate::procfs;
 use crate::stored::{publish_all, read_back};
@@ -40,7 +40,7 @@ pub struct Plan {
     /// `host:port` of each node. The connections are distributed over all nodes.
     pub addresses: Vec<String>,
     /// Type of request to send.
-    pub work: Workload,
+    pub workload: Workload,
     /// Number of connections. Each has one request in flight.
     pub connections: usize,
     /// Duration of the measurement, excluding the warm-up.
@@ -64,7 +64,7 @@ pub struct Plan {
 }
 
 /// Data shared by all connections.
-struct Shared {
+struct RunContext {
     plan: Plan,
     addresses: Vec<SocketAddr>,
     contents: ContentGenerator,
@@ -82,30 +82,30 @@ struct ConnectionStats {
     /// Last acknowledged version of each of the connection's own keys; 0 for none.
     acknowledged: Vec<u32>,
     /// Registered instances.
-    part: NamingClientState,
+    naming: NamingClientState,
     /// gRPC connection, kept open until the instances registered over it are checked.
-    line: Option<GrpcConnection>,
+    grpc: Option<GrpcConnection>,
 }
 
 /// Performs the run and returns its results. Fails only if the run is not possible at all. Wrong and missing responses
 /// are counted in [`RunResults::errors`].
 pub async fn run(plan: Plan) -> anyhow::Result<RunResults> {
-    let addresses = resolve(&plan.addresses)?;
+    let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
-    if plan.work.is_read() && plan.check == VerificationLevel::Content {
+    if plan.workload.is_read() && plan.check == VerificationLevel::Content {
         publish_all(&plan, &addresses, &contents).await?;
     }
-    if plan.work.is_grpc() {
+    if plan.workload.is_grpc() {
         grpc::wait_until_open(&addresses).await?;
     }
     // The prefilled instances exist only as long as their connections, so those are kept until the end.
-    let _prepared = match plan.work.is_naming() {
-        true => naming::prepare(&plan, &addresses).await?,
+    let _prepared = match plan.workload.is_naming() {
+        true => naming::prefill_instances(&plan, &addresses).await?,
         false => naming::PrefilledInstances::default(),
     };
     let start = Instant::now();
     let end = start + plan.warm_up + plan.duration;
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(RunContext {
         addresses,
         contents,
         measuring: AtomicBool::new(false),
@@ -131,23 +131,23 @@ pub async fn run(plan: Plan) -> anyhow::Result<RunResults> {
         tallies.push(client.await.context("a connection's task")?);
     }
     let mut lost = Errors::default();
-    if shared.plan.work.is_write() && shared.plan.check == VerificationLevel::Content {
+    if shared.plan.workload.is_write() && shared.plan.check == VerificationLevel::Content {
         let acknowledged = acknowledged_versions(&shared.plan, &tallies);
         lost = read_back(&shared.plan, &shared.addresses, &shared.contents, &acknowledged).await?;
     }
-    if shared.plan.work.is_register() && shared.plan.check == VerificationLevel::Content {
-        let parts = tallies.iter().map(|tally| &tally.part);
+    if shared.plan.workload.is_register() && shared.plan.check == VerificationLevel::Content {
+        let parts = tallies.iter().map(|tally| &tally.naming);
         lost = naming::verify_registrations(&shared.plan, &shared.addresses, parts).await?;
     }
-    let figures = build_results(&shared, &tallies, seconds, difference(before, after), lost);
+    let figures = build_results(&shared, &tallies, seconds, usage_delta(before, after), lost);
     // The connections are closed first, which removes their instances.
-    let parts = tallies.into_iter().map(|tally| tally.part).collect();
+    let parts = tallies.into_iter().map(|tally| tally.naming).collect();
     naming::remove_registered_instances(&shared.plan, &shared.addresses, parts).await?;
     Ok(figures)
 }
 
 /// Resolves each `host:port`.
-pub(crate) fn resolve(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
+pub(crate) fn resolve_addresses(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
     anyhow::ensure!(!addresses.is_empty(), "no address specified");
     addresses
         .iter()
@@ -174,7 +174,7 @@ fn acknowledged_versions(plan: &Plan, tallies: &[ConnectionStats]) -> Vec<(u32, 
     all.filter(|(_, version)| *version > 0).collect()
 }
 
-async fn resource_usage(shared: &Shared) -> anyhow::Result<ResourceUsage> {
+async fn resource_usage(shared: &RunContext) -> anyhow::Result<ResourceUsage> {
     let plan = &shared.plan;
     let server = if plan.pids.is_empty() {
         None
@@ -183,7 +183,7 @@ async fn resource_usage(shared: &Shared) -> anyhow::Result<ResourceUsage> {
     };
     let mut syncs = Some(0.0);
     for address in &shared.addresses {
-        let found = metric(*address, &plan.sync_metric).await;
+        let found = fetch_metric(*address, &plan.sync_metric).await;
         syncs = syncs.zip(found).map(|(sum, one)| sum + one);
     }
     Ok(ResourceUsage {
@@ -193,7 +193,7 @@ async fn resource_usage(shared: &Shared) -> anyhow::Result<ResourceUsage> {
     })
 }
 
-fn difference(before: ResourceUsage, after: ResourceUsage) -> ResourceUsage {
+fn usage_delta(before: ResourceUsage, after: ResourceUsage) -> ResourceUsage {
     ResourceUsage {
         server: after
             .server
@@ -208,7 +208,7 @@ fn difference(before: ResourceUsage, after: ResourceUsage) -> ResourceUsage {
 }
 
 fn build_results(
-    shared: &Shared,
+    shared: &RunContext,
     tallies: &[ConnectionStats],
     seconds: f64,
     spent: ResourceUsage,
@@ -232,7 +232,7 @@ fn build_results(
     let per_second = operations as f64 / seconds;
     let mut figures = RunResults {
         name: plan.name.clone(),
-        work: plan.work.name(),
+        work: plan.workload.name(),
         connections: plan.connections,
         offered_per_second: plan.rate,
         content_bytes: plan.size,
@@ -254,45 +254,45 @@ fn build_results(
 
 /// A load-generating client with one connection.
 struct Client {
-    shared: Arc<Shared>,
+    shared: Arc<RunContext>,
     number: usize,
     connection: Option<Connection>,
     /// Used instead of `connection` for gRPC workloads.
-    line: GrpcConnection,
+    grpc: GrpcConnection,
     authority: String,
     address: SocketAddr,
-    dice: SeededRng,
+    rng: SeededRng,
     request: Vec<u8>,
     form: Vec<u8>,
     content: Vec<u8>,
-    tally: ConnectionStats,
+    stats: ConnectionStats,
     /// Number of operations started.
-    begun: u32,
+    operations_started: u32,
 }
 
 impl Client {
-    fn new(shared: Arc<Shared>, number: usize) -> Self {
+    fn new(shared: Arc<RunContext>, number: usize) -> Self {
         let node = number % shared.addresses.len();
         let ring = own_key_count(&shared.plan, number);
         Self {
             number,
             connection: None,
-            line: GrpcConnection::new(grpc::grpc_address(shared.addresses[node]), shared.plan.work),
+            grpc: GrpcConnection::new(grpc::grpc_address(shared.addresses[node]), shared.plan.workload),
             authority: shared.plan.addresses[node].clone(),
             address: shared.addresses[node],
-            dice: SeededRng::new(shared.plan.seed ^ (number as u64) << 32),
+            rng: SeededRng::new(shared.plan.seed ^ (number as u64) << 32),
             request: Vec::new(),
             form: Vec::new(),
             content: Vec::new(),
-            tally: ConnectionStats {
+            stats: ConnectionStats {
                 histogram: histogram(),
                 operations: 0,
                 errors: Errors::default(),
                 acknowledged: vec![0; ring],
-                part: NamingClientState::new(&shared.plan, number, &shared.plan.addresses[node]),
-                line: None,
+                naming: NamingClientState::new(&shared.plan, number, &shared.plan.addresses[node]),
+                grpc: None,
             },
-            begun: 0,
+            operations_started: 0,
             shared,
         }
     }
@@ -300,7 +300,7 @@ impl Client {
     async fn run(mut self) -> ConnectionStats {
         while let Some(due) = self.next_due().await {
             let (key, version) = self.choose_key_and_version();
-            self.begun = self.begun.wrapping_add(1);
+            self.operations_started = self.operations_started.wrapping_add(1);
             let outcome = match timeout(REQUEST_TIMEOUT, self.send_once(key, version)).await {
                 Ok(outcome) => outcome,
                 Err(_) => {
@@ -313,8 +313,8 @@ impl Client {
             };
             self.record_outcome(outcome, due, version).await;
         }
-        self.tally.line = Some(self.line);
-        self.tally
+        self.stats.grpc = Some(self.grpc);
+        self.stats
     }
 
     /// Waits until the next request is due. Returns the time from which its latency is measured.
@@ -333,7 +333,7 @@ impl Client {
             clippy::cast_precision_loss,
             reason = "the values are far below 2^52, so they fit in an f64 exactly"
         )]
-        let nth = f64::from(self.begun) * connections as f64 + self.number as f64;
+        let nth = f64::from(self.operations_started) * connections as f64 + self.number as f64;
         let due = self.shared.start + Duration::from_secs_f64(nth / rate);
         if due >= self.shared.end {
             return None;
@@ -346,35 +346,35 @@ impl Client {
     }
 
     fn choose_key_and_version(&mut self) -> (u32, u32) {
-        match self.shared.plan.work {
+        match self.shared.plan.workload {
             Workload::Write | Workload::GrpcWrite => {
-                let ring = u32::try_from(self.tally.acknowledged.len()).unwrap_or(1).max(1);
+                let ring = u32::try_from(self.stats.acknowledged.len()).unwrap_or(1).max(1);
                 (
-                    own_key(&self.shared.plan, self.number, self.begun % ring),
-                    self.begun / ring + 1,
+                    own_key(&self.shared.plan, self.number, self.operations_started % ring),
+                    self.operations_started / ring + 1,
                 )
             }
-            _ => (self.dice.next_u64() as u32 % self.shared.plan.keys.max(1), 0),
+            _ => (self.rng.next_u64() as u32 % self.shared.plan.keys.max(1), 0),
         }
     }
 
     fn disconnect(&mut self) {
         self.connection = None;
-        self.line.disconnect();
+        self.grpc.disconnect();
     }
 
     async fn send_once_over_grpc(&mut self, key: u32, version: u32) -> Result<(), OperationError> {
-        let Shared { plan, contents, .. } = &*self.shared;
-        if plan.work.is_naming() {
-            let sdk = self.line.sdk().await?;
-            let roll = self.dice.next_u64() as u32;
-            return self.tally.part.send_grpc_request(sdk, self.begun, roll).await;
+        let RunContext { plan, contents, .. } = &*self.shared;
+        if plan.workload.is_naming() {
+            let sdk = self.grpc.get_or_connect().await?;
+            let roll = self.rng.next_u64() as u32;
+            return self.stats.naming.send_grpc_request(sdk, self.operations_started, roll).await;
         }
         self.content.clear();
-        if plan.work.is_write() {
+        if plan.workload.is_write() {
             contents.write(key, version, &mut self.content);
         }
-        let expected = Expected {
+        let expected = ExpectedResponse {
             contents,
             key,
             version,
@@ -382,13 +382,13 @@ impl Client {
             size: plan.size,
         };
         let data_id = data_id(plan, key);
-        self.line
-            .send_once(plan.work, &data_id, &self.content, expected)
+        self.grpc
+            .send_once(plan.workload, &data_id, &self.content, expected)
             .await
     }
 
     async fn send_once(&mut self, key: u32, version: u32) -> Result<(), OperationError> {
-        if self.shared.plan.work.is_grpc() {
+        if self.shared.plan.workload.is_grpc() {
             return self.send_once_over_grpc(key, version).await;
         }
         if self
@@ -405,16 +405,16 @@ impl Client {
         let Some(connection) = self.connection.as_mut() else {
             return Err(OperationError::Broken("not connected".into()));
         };
-        let Shared { plan, contents, .. } = &*self.shared;
-        if plan.work.is_naming() {
-            let roll = self.dice.next_u64() as u32;
+        let RunContext { plan, contents, .. } = &*self.shared;
+        if plan.workload.is_naming() {
+            let roll = self.rng.next_u64() as u32;
             return self
-                .tally
-                .part
-                .send_http_request(connection, self.begun, roll)
+                .stats
+                .naming
+                .send_http_request(connection, self.operations_started, roll)
                 .await;
         }
-        match plan.work.is_write() {
+        match plan.workload.is_write() {
             true => {
                 self.content.clear();
                 contents.write(key, version, &mut self.content);
@@ -426,17 +426,17 @@ impl Client {
                     key,
                     &self.content,
                 );
-                let answer = connection.exchange(&self.request).await?;
-                check_response(answer.status, answer.body, answer.body == b"true")
+                let response = connection.exchange(&self.request).await?;
+                check_response(response.status, response.body, response.body == b"true")
             }
             false => {
                 get_request(&mut self.request, &self.authority, plan, key);
-                let answer = connection.exchange(&self.request).await?;
+                let response = connection.exchange(&self.request).await?;
                 let right = match plan.check {
-                    VerificationLevel::Content => contents.matches(key, version, answer.body),
-                    VerificationLevel::Length => answer.body.len() == plan.size,
+                    VerificationLevel::Content => contents.matches(key, version, response.body),
+                    VerificationLevel::Length => response.body.len() == plan.size,
                 };
-                check_response(answer.status, answer.body, right)
+                check_response(response.status, response.body, right)
             }
         }
     }
@@ -446,20 +446,20 @@ impl Client {
         match outcome {
             Ok(()) => {
                 if measuring {
-                    record(&mut self.tally.histogram, due.elapsed());
-                    self.tally.operations += 1;
+                    record_latency(&mut self.stats.histogram, due.elapsed());
+                    self.stats.operations += 1;
                 }
-                if self.shared.plan.work.is_write() {
-                    let place = (self.begun as usize).wrapping_sub(1) % self.tally.acknowledged.len();
-                    self.tally.acknowledged[place] = version;
+                if self.shared.plan.workload.is_write() {
+                    let place = (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
+                    self.stats.acknowledged[place] = version;
                 }
             }
             Err(problem) => {
                 // It is unknown which version of this key is stored, so the key is not checked after the run.
-                let place = (self.begun as usize).wrapping_sub(1) % self.tally.acknowledged.len();
-                self.tally.acknowledged[place] = 0;
+                let place = (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
+                self.stats.acknowledged[place] = 0;
                 let broken = matches!(problem, OperationError::Broken(_));
-                problem.count(&mut self.tally.errors);
+                problem.record_in(&mut self.stats.errors);
                 if broken {
                     self.disconnect();
                     sleep(RECONNECT_DELAY).await;
@@ -487,7 +487,7 @@ impl std::fmt::Display for OperationError {
 }
 
 impl OperationError {
-    fn count(self, errors: &mut Errors) {
+    fn record_in(self, errors: &mut Errors) {
         let (counter, words) = match self {
             Self::Refused(words) => (&mut errors.refused, words),
             Self::Wrong(words) => (&mut errors.wrong, words),
@@ -546,7 +546,7 @@ fn own_key(plan: &Plan, number: usize, place: u32) -> u32 {
 pub(crate) const GROUP: &str = "loadtest";
 
 pub(crate) fn data_id(plan: &Plan, key: u32) -> String {
-    match plan.work.is_write() {
+    match plan.workload.is_write() {
         true => format!("load.write.{:x}.{key}", plan.seed),
         false => format!("load.read.{:x}.{}.{key}", plan.seed, plan.size),
     }
@@ -568,17 +568,17 @@ pub(crate) fn publish_request(
 }
 
 pub(crate) fn get_request(request: &mut Vec<u8>, authority: &str, plan: &Plan, key: u32) {
-    let query = encode(&[("dataId", &data_id(plan, key)), ("group", GROUP)]);
+    let query = encode_form(&[("dataId", &data_id(plan, key)), ("group", GROUP)]);
     write_request(request, "GET", authority, &format!("{CONFIGS_PATH}?{query}"));
 }
 
 #[cfg(test)]
 impl Plan {
-    pub(crate) fn for_test(work: Workload, connections: usize, keys: u32) -> Self {
+    pub(crate) fn for_test(workload: Workload, connections: usize, keys: u32) -> Self {
         Self {
             name: "test".into(),
             addresses: vec!["127.0.0.1:1".into()],
-            work,
+            workload,
             connections,
             duration: Duration::ZERO,
             warm_up: Duration::ZERO,

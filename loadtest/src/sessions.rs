@@ -14,12 +14,12 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::content::SeededRng;
-use crate::figures::{Latency, histogram, record};
+use crate::figures::{Latency, histogram, record_latency};
 use crate::grpc::{
-    ClientOptions, PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open,
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open,
 };
 use crate::procfs::{self, Usage};
-use crate::run::resolve;
+use crate::run::resolve_addresses;
 
 /// Number of connections that are opened concurrently. It is below the listen backlog of every server.
 const CONCURRENT_CONNECTS_MAX: usize = 64;
@@ -36,7 +36,7 @@ pub async fn open_many(
     count: usize,
     http: &[SocketAddr],
     on_push: &dyn Fn(usize) -> PushHandler,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     open_many_with_options(ClientOptions::PLAIN, count, http, on_push).await
 }
 
@@ -46,7 +46,7 @@ pub(crate) async fn open_many_with_options(
     count: usize,
     http: &[SocketAddr],
     on_push: &dyn Fn(usize) -> PushHandler,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     raise_open_file_limit(count as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let permits = Arc::new(Semaphore::new(CONCURRENT_CONNECTS_MAX));
     let mut opening = JoinSet::new();
@@ -54,7 +54,7 @@ pub(crate) async fn open_many_with_options(
         let (permits, address, on_push) = (Arc::clone(&permits), grpc_address(*address), on_push(number));
         opening.spawn(async move {
             let _permit = permits.acquire_owned().await?;
-            let sdk = timeout(REQUEST_TIMEOUT, Sdk::open_with_options(options, address, on_push)).await;
+            let sdk = timeout(REQUEST_TIMEOUT, SdkClient::open_with_options(options, address, on_push)).await;
             sdk.context("connection timed out")?
                 .with_context(|| format!("connection {number} to {address}"))
         });
@@ -166,7 +166,7 @@ pub async fn hold_idle_connections(
     plan: &IdlePlan,
     mut tell: impl FnMut(&IdleReport),
 ) -> anyhow::Result<IdleReport> {
-    let http = resolve(&plan.addresses)?;
+    let http = resolve_addresses(&plan.addresses)?;
     wait_until_open(&http).await?;
     let empty = procfs::usage(&plan.pids)?.rss_bytes;
     let open = open_many(plan.clients, &http, &|_| ignore_pushes()).await?;
@@ -180,7 +180,7 @@ pub async fn hold_idle_connections(
         let report = (reported + plan.report).min(end);
         if churn < report {
             sleep_until(churn).await;
-            held.replace_one(&http).await;
+            held.replace_connection(&http).await;
             continue;
         }
         sleep_until(report).await;
@@ -200,9 +200,9 @@ struct IdleConnections<'p> {
     tasks: JoinSet<()>,
     /// Tasks of the connections. Aborting one closes its connection.
     clients: Vec<AbortHandle>,
-    found: Arc<HeartbeatStats>,
+    stats: Arc<HeartbeatStats>,
     churned: u32,
-    dice: SeededRng,
+    rng: SeededRng,
 }
 
 /// Results of all heartbeats.
@@ -219,7 +219,7 @@ impl HeartbeatStats {
 }
 
 impl<'p> IdleConnections<'p> {
-    fn new(plan: &'p IdlePlan, open: Vec<Sdk>) -> Self {
+    fn new(plan: &'p IdlePlan, open: Vec<SdkClient>) -> Self {
         let found = HeartbeatStats {
             beats: AtomicU64::new(0),
             errors: AtomicU64::new(0),
@@ -229,22 +229,22 @@ impl<'p> IdleConnections<'p> {
             plan,
             tasks: JoinSet::new(),
             clients: Vec::with_capacity(open.len()),
-            found: Arc::new(found),
+            stats: Arc::new(found),
             churned: 0,
-            dice: SeededRng::new(plan.seed),
+            rng: SeededRng::new(plan.seed),
         };
         // First heartbeats are distributed over one interval, as if the clients had started one by one.
         let beat_ms = u64::try_from(plan.beat.as_millis()).unwrap_or(u64::MAX);
         for sdk in open {
-            let first = Duration::from_millis(held.dice.next_in_range(0, beat_ms));
-            let task = held.hold(sdk, first);
+            let first = Duration::from_millis(held.rng.next_in_range(0, beat_ms));
+            let task = held.spawn_heartbeat_task(sdk, first);
             held.clients.push(task);
         }
         held
     }
 
-    fn hold(&mut self, sdk: Sdk, first: Duration) -> AbortHandle {
-        let (found, beat) = (Arc::clone(&self.found), self.plan.beat);
+    fn spawn_heartbeat_task(&mut self, sdk: SdkClient, first: Duration) -> AbortHandle {
+        let (found, beat) = (Arc::clone(&self.stats), self.plan.beat);
         self.tasks.spawn(heartbeat_loop(sdk, first, beat, found))
     }
 
@@ -258,16 +258,16 @@ impl<'p> IdleConnections<'p> {
     }
 
     /// Closes a connection and opens another one in its place.
-    async fn replace_one(&mut self, http: &[SocketAddr]) {
+    async fn replace_connection(&mut self, http: &[SocketAddr]) {
         // Reap finished tasks, since the set would otherwise grow with every replacement.
         while self.tasks.try_join_next().is_some() {}
-        let number = self.dice.next_below(self.clients.len());
+        let number = self.rng.next_below(self.clients.len());
         self.clients[number].abort();
         self.churned += 1;
-        let opened = Sdk::open(grpc_address(http[number % http.len()]), ignore_pushes());
+        let opened = SdkClient::open(grpc_address(http[number % http.len()]), ignore_pushes());
         match timeout(REQUEST_TIMEOUT, opened).await {
-            Ok(Ok(sdk)) => self.clients[number] = self.hold(sdk, self.plan.beat),
-            _ => drop(self.found.errors.fetch_add(1, Ordering::Relaxed)),
+            Ok(Ok(sdk)) => self.clients[number] = self.spawn_heartbeat_task(sdk, self.plan.beat),
+            _ => drop(self.stats.errors.fetch_add(1, Ordering::Relaxed)),
         }
     }
 
@@ -294,9 +294,9 @@ impl<'p> IdleConnections<'p> {
             seconds: begin.elapsed().as_secs_f64(),
             clients: self.plan.clients,
             churned: self.churned,
-            beats: self.found.beats.load(Ordering::Relaxed),
-            errors: self.found.errors.load(Ordering::Relaxed),
-            beat_us: Latency::from_histogram(&self.found.latencies()),
+            beats: self.stats.beats.load(Ordering::Relaxed),
+            errors: self.stats.errors.load(Ordering::Relaxed),
+            beat_us: Latency::from_histogram(&self.stats.latencies()),
             server_rss_mib: known(rss / 1_048_576.0),
             server_kib_per_client: known((rss - empty) / 1024.0 / clients),
             server_cpu_percent: known(spent.as_secs_f64() / since.as_secs_f64().max(1e-3) * 100.0),
@@ -305,19 +305,19 @@ impl<'p> IdleConnections<'p> {
 }
 
 /// Holds one connection until the task is aborted or the connection ends.
-async fn heartbeat_loop(mut sdk: Sdk, first: Duration, beat: Duration, found: Arc<HeartbeatStats>) {
+async fn heartbeat_loop(mut sdk: SdkClient, first: Duration, beat: Duration, found: Arc<HeartbeatStats>) {
     let mut due = interval_at(Instant::now() + first, beat);
     loop {
         due.tick().await;
         let asked = Instant::now();
-        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
-        let right = answer
+        let response = timeout(REQUEST_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
+        let right = response
             .ok()
             .and_then(Result::ok)
-            .is_some_and(|answer| parse_success::<HealthCheckResponse<'_>>(&answer).is_ok());
+            .is_some_and(|response| parse_success::<HealthCheckResponse<'_>>(&response).is_ok());
         if right {
             found.beats.fetch_add(1, Ordering::Relaxed);
-            record(&mut found.latencies(), asked.elapsed());
+            record_latency(&mut found.latencies(), asked.elapsed());
         } else {
             found.errors.fetch_add(1, Ordering::Relaxed);
         }

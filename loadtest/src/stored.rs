@@ -69,14 +69,14 @@ pub async fn publish(
                     key,
                     &content,
                 );
-                let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
+                let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
                     .await
                     .context("publish before the run timed out")??;
                 anyhow::ensure!(
-                    answer.status == 200,
+                    response.status == 200,
                     "publish before the run failed: {} {}",
-                    answer.status,
-                    answer.text()
+                    response.status,
+                    response.text()
                 );
             }
             anyhow::Ok(())
@@ -132,10 +132,10 @@ async fn wait_for_version(
     let mut request = Vec::new();
     get_request(&mut request, &address.to_string(), plan, key);
     loop {
-        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
+        let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
             .await
             .context("the read-back request timed out")??;
-        if answer.status == 200 && contents.matches(key, version, answer.body) {
+        if response.status == 200 && contents.matches(key, version, response.body) {
             return Ok(true);
         }
         if Instant::now() > deadline {

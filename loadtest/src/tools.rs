@@ -17,10 +17,10 @@ use serde_json::{json, value::to_raw_value};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::figures::{Latency, histogram, record_latency};
+use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::procfs;
-use crate::run::resolve;
+use crate::run::resolve_addresses;
 use crate::sessions::open_many;
 
 /// Number of connections that release (publish) the MCP servers.
@@ -90,7 +90,7 @@ impl McpPollingResults {
 }
 
 struct QueryStats {
-    answers: AtomicU64,
+    responses: AtomicU64,
     errors: AtomicU64,
     latencies: Mutex<Histogram<u64>>,
 }
@@ -100,14 +100,14 @@ struct QueryStats {
 /// # Errors
 /// Fails if an MCP server cannot be released, or a client cannot connect.
 pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPollingResults> {
-    let http = resolve(&plan.addresses)?;
+    let http = resolve_addresses(&plan.addresses)?;
     wait_until_open(&http).await?;
     let started = Instant::now();
-    release_all(plan, &http).await?;
+    release_mcp_servers(plan, &http).await?;
     let release_seconds = started.elapsed().as_secs_f64();
 
     let found = Arc::new(QueryStats {
-        answers: AtomicU64::new(0),
+        responses: AtomicU64::new(0),
         errors: AtomicU64::new(0),
         latencies: Mutex::new(histogram()),
     });
@@ -119,16 +119,16 @@ pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPol
         let part = u32::try_from(number).context("clients")?;
         let all = u32::try_from(plan.clients.max(1)).context("clients")?;
         let first = begin + plan.interval * part / all;
-        let name = name(number % plan.servers);
+        let name = mcp_server_name(number % plan.servers);
         asking.spawn(poll_loop(sdk, name, first, plan.interval, Arc::clone(&found)));
     }
     sleep_until(begin + plan.interval).await;
     let (before, from) = (procfs::usage(&plan.pids)?, Instant::now());
-    let answers = found.answers.load(Ordering::Relaxed);
+    let responses = found.responses.load(Ordering::Relaxed);
     sleep_until(from + plan.duration).await;
     let seconds = from.elapsed().as_secs_f64();
     let after = procfs::usage(&plan.pids)?;
-    let answers = found.answers.load(Ordering::Relaxed) - answers;
+    let responses = found.responses.load(Ordering::Relaxed) - responses;
     let latency_us = Latency::from_histogram(&found.latencies.lock().unwrap_or_else(PoisonError::into_inner));
     #[expect(
         clippy::cast_precision_loss,
@@ -138,7 +138,7 @@ pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPol
         servers: plan.servers,
         release_seconds,
         clients: plan.clients,
-        answers_per_second: answers as f64 / seconds,
+        answers_per_second: responses as f64 / seconds,
         errors: found.errors.load(Ordering::Relaxed),
         latency_us,
         server_cpu_percent: after.since(before).cpu.as_secs_f64() / seconds * 100.0,
@@ -146,20 +146,20 @@ pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPol
     })
 }
 
-fn name(number: usize) -> String {
+fn mcp_server_name(number: usize) -> String {
     format!("server-{number}")
 }
 
-async fn release_all(plan: &McpPollingPlan, http: &[SocketAddr]) -> anyhow::Result<()> {
+async fn release_mcp_servers(plan: &McpPollingPlan, http: &[SocketAddr]) -> anyhow::Result<()> {
     let mut releasing = JoinSet::new();
     for part in 0..RELEASE_CONNECTIONS {
         let (address, servers, tools) = (grpc_address(http[part % http.len()]), plan.servers, plan.tools);
         releasing.spawn(async move {
-            let mut sdk = Sdk::open(address, ignore_pushes()).await?;
+            let mut sdk = SdkClient::open(address, ignore_pushes()).await?;
             for number in (part..servers).step_by(RELEASE_CONNECTIONS) {
-                release(&mut sdk, number, tools)
+                release_mcp_server(&mut sdk, number, tools)
                     .await
-                    .with_context(|| name(number))?;
+                    .with_context(|| mcp_server_name(number))?;
             }
             anyhow::Ok(())
         });
@@ -170,8 +170,8 @@ async fn release_all(plan: &McpPollingPlan, http: &[SocketAddr]) -> anyhow::Resu
     Ok(())
 }
 
-async fn release(sdk: &mut Sdk, number: usize, tools: usize) -> anyhow::Result<()> {
-    let name = name(number);
+async fn release_mcp_server(sdk: &mut SdkClient, number: usize, tools: usize) -> anyhow::Result<()> {
+    let name = mcp_server_name(number);
     let server = json!({
         "name": name, "protocol": "mcp-streamable", "frontProtocol": "mcp-streamable",
         "description": "A server of the load test", "versionDetail": {"version": "1.0.0"},
@@ -191,15 +191,15 @@ async fn release(sdk: &mut Sdk, number: usize, tools: usize) -> anyhow::Result<(
         tools: raw(&tools)?,
         ..ReleaseMcpServerRequest::default()
     };
-    let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request))
+    let response = timeout(REQUEST_TIMEOUT, sdk.send_request(&request))
         .await
         .context("request timed out")??;
-    parse_success::<ReleaseMcpServerResponse<'_>>(&answer)?;
+    parse_success::<ReleaseMcpServerResponse<'_>>(&response)?;
     Ok(())
 }
 
 /// Polls for one MCP server until the connection closes.
-async fn poll_loop(mut sdk: Sdk, name: String, first: Instant, interval: Duration, found: Arc<QueryStats>) {
+async fn poll_loop(mut sdk: SdkClient, name: String, first: Instant, interval: Duration, found: Arc<QueryStats>) {
     let request = QueryMcpServerRequest {
         name: name.as_str().into(),
         ..QueryMcpServerRequest::default()
@@ -208,16 +208,16 @@ async fn poll_loop(mut sdk: Sdk, name: String, first: Instant, interval: Duratio
     while sdk.is_usable() {
         due.tick().await;
         let asked = Instant::now();
-        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await;
-        let answer = answer.ok().and_then(Result::ok);
-        let is_right = answer.is_some_and(|answer| {
-            let found = parse_success::<QueryMcpServerResponse<'_>>(&answer);
+        let response = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await;
+        let response = response.ok().and_then(Result::ok);
+        let is_correct = response.is_some_and(|response| {
+            let found = parse_success::<QueryMcpServerResponse<'_>>(&response);
             found.is_ok_and(|found| found.server.0.is_some_and(|server| server.get().contains(&name)))
         });
-        if is_right {
-            found.answers.fetch_add(1, Ordering::Relaxed);
+        if is_correct {
+            found.responses.fetch_add(1, Ordering::Relaxed);
             let mut latencies = found.latencies.lock().unwrap_or_else(PoisonError::into_inner);
-            record(&mut latencies, asked.elapsed());
+            record_latency(&mut latencies, asked.elapsed());
         } else {
             found.errors.fetch_add(1, Ordering::Relaxed);
         }

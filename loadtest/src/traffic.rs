@@ -21,10 +21,10 @@ impl Traffic {
         }
         let output = Command::new("ss").arg("-tinpHO").output().ok()?;
         let text = String::from_utf8(output.stdout).ok()?;
-        output.status.success().then(|| Self::read(&text, pids))
+        output.status.success().then(|| Self::parse_ss_output(&text, pids))
     }
 
-    fn read(text: &str, pids: &[u32]) -> Self {
+    fn parse_ss_output(text: &str, pids: &[u32]) -> Self {
         let of_them: HashMap<_, _> = text
             .lines()
             .filter_map(|line| parse_socket_line(line, pids))
@@ -81,10 +81,10 @@ ESTAB 0 0 127.0.0.1:300 127.0.0.1:100 users:((\"client\",pid=9,fd=7)) cubic byte
     #[test]
     fn only_peer_connections_count_once_per_end() {
         let none = Traffic::default();
-        let now = Traffic::read(SAMPLE_SS_OUTPUT, &[1, 2]);
+        let now = Traffic::parse_ss_output(SAMPLE_SS_OUTPUT, &[1, 2]);
         assert_eq!(now.bytes_since(&none), 100);
         assert_eq!(now.bytes_since(&now), 0);
-        let later = Traffic::read(
+        let later = Traffic::parse_ss_output(
             &SAMPLE_SS_OUTPUT.replace("bytes_sent:30", "bytes_sent:80"),
             &[1, 2],
         );

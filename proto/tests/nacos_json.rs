@@ -141,21 +141,21 @@ fn instance_has_all_fields_and_decimal_weight() {
         port: 80,
         ..Default::default()
     };
-    let answer = QueryServiceResponse {
+    let response = QueryServiceResponse {
         service_info: Some(ServiceInfo {
             hosts: vec![host],
             ..Default::default()
         }),
         ..Response::ok()
     };
-    let text = serde_json::to_string(&answer).expect("messages can be written");
+    let text = serde_json::to_string(&response).expect("messages can be written");
     let hosts = r#""hosts":[{"instanceId":"","ip":"10.0.0.1","port":80,"weight":1.0,"healthy":true,"enabled":true,"ephemeral":true,"clusterName":"DEFAULT","serviceName":"","metadata":{},"instanceHeartBeatInterval":5000,"instanceHeartBeatTimeOut":15000,"ipDeleteTimeout":30000,"instanceIdGenerator":"simple"}]"#;
     assert!(text.contains(hosts), "{text}");
 }
 
 #[test]
 fn contract_sample_responses_match_exactly() {
-    let answer = ConfigQueryResponse {
+    let response = ConfigQueryResponse {
         content: Some("a=1".into()),
         md5: Some("3872c9ae3f427af0be0ead09d07ae2cf".into()),
         content_type: Some("properties".into()),
@@ -164,7 +164,7 @@ fn contract_sample_responses_match_exactly() {
         ..ConfigQueryResponse::ok().with_request_id(Some("12".into()))
     };
     assert_eq!(
-        serde_json::to_string(&answer).expect("messages can be written"),
+        serde_json::to_string(&response).expect("messages can be written"),
         r#"{"resultCode":200,"errorCode":0,"success":true,"requestId":"12","content":"a=1","md5":"3872c9ae3f427af0be0ead09d07ae2cf","contentType":"properties","encryptedDataKey":"","lastModified":1763802000123,"beta":false}"#
     );
     let key = ConfigKey {
@@ -172,12 +172,12 @@ fn contract_sample_responses_match_exactly() {
         data_id: "app.yaml".into(),
         tenant: "".into(),
     };
-    let answer = ConfigChangeBatchListenResponse {
+    let response = ConfigChangeBatchListenResponse {
         changed_configs: vec![key],
         ..Response::ok()
     };
     assert_eq!(
-        serde_json::to_string(&answer).expect("messages can be written"),
+        serde_json::to_string(&response).expect("messages can be written"),
         r#"{"resultCode":200,"errorCode":0,"success":true,"changedConfigs":[{"group":"DEFAULT_GROUP","dataId":"app.yaml","tenant":""}]}"#
     );
 }

@@ -29,7 +29,7 @@ fn golden_bytes_are_read() {
 
 #[test]
 fn golden_bytes_are_written() {
-    let answer = remote::HealthCheckResponse {
+    let response = remote::HealthCheckResponse {
         request_id: Some("1".into()),
         ..Response::ok()
     };
@@ -40,9 +40,9 @@ fn golden_bytes_are_written() {
         json,
     ]
     .concat();
-    assert_eq!(nacos::payload(&answer), golden);
+    assert_eq!(nacos::encode_payload(&response), golden);
     let framed = [b"\0\0\0\0\x5a".as_slice(), &golden].concat();
-    assert_eq!(nacos::frame(&answer), framed);
+    assert_eq!(nacos::frame(&response), framed);
 }
 
 #[test]
@@ -75,12 +75,12 @@ fn every_body_length_round_trips() {
         0, 1, 20, 100, 127, 128, 129, 200, 16_000, 16_383, 16_384, 16_500, 2_097_152, 3_000_000,
     ] {
         let content = "c".repeat(length);
-        let answer = config::ConfigQueryResponse {
+        let response = config::ConfigQueryResponse {
             content: Some(content.as_str().into()),
             ..Default::default()
         };
-        let framed = nacos::frame(&answer);
-        assert_eq!(framed.len() - PREFIX_BYTES, nacos::payload(&answer).len());
+        let framed = nacos::frame(&response);
+        assert_eq!(framed.len() - PREFIX_BYTES, nacos::encode_payload(&response).len());
         let mut decoder = FrameDecoder::default();
         decoder.push(framed);
         let frame = decoder.next_frame().expect("a frame").expect("whole");
@@ -151,11 +151,11 @@ fn last_duplicate_header_wins() {
 fn invalid_payloads_are_rejected() {
     assert!(matches!(
         decode(b"\x12\x05\x1a"),
-        Err(PayloadError::BrokenOff { length: 5, left: 1 })
+        Err(PayloadError::Truncated { length: 5, left: 1 })
     ));
     assert!(matches!(
         decode(b"\x12\x04\x1a\x02\xff\xff"),
-        Err(PayloadError::NotText)
+        Err(PayloadError::InvalidUtf8)
     ));
     assert!(matches!(
         decode(b"\x12\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"),
@@ -163,7 +163,7 @@ fn invalid_payloads_are_rejected() {
     ));
     assert!(matches!(
         decode(b"GET / HTTP/1.1\r\n"),
-        Err(PayloadError::Protobuf(_) | PayloadError::BrokenOff { .. })
+        Err(PayloadError::Protobuf(_) | PayloadError::Truncated { .. })
     ));
     let headers = b"\x3a\x00".repeat(HEADERS_MAX + 1);
     let mut bytes = vec![0x12, 0x82, 0x04];

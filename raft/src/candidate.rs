@@ -13,9 +13,9 @@ use crate::types::{NodeId, Term, Token};
 #[derive(Debug)]
 pub(crate) struct Candidate {
     /// True during the pre-vote phase, in which the term is not incremented yet.
-    pub(crate) is_pre: bool,
+    pub(crate) is_pre_vote: bool,
     /// The term for which votes are requested.
-    asked: Term,
+    requested_term: Term,
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
     /// Token of the disk write that persists the node's own vote. The vote counts only after this write (see
@@ -28,9 +28,9 @@ impl Candidate {
     /// Starts a pre-vote, which checks whether this node would win without incrementing the term. A partitioned node
     /// cannot win, so its term stays low and it does not disrupt the leader when it rejoins.
     pub(crate) fn start_pre_vote(core: &mut Core) -> Candidate {
-        let asked = core.term.next();
+        let requested_term = core.term.next();
         let request = VoteRequest {
-            term: asked,
+            term: requested_term,
             last: core.log.last(),
             transfer: false,
         };
@@ -38,8 +38,8 @@ impl Candidate {
             core.send(id, Body::PreVote(request));
         }
         Candidate {
-            is_pre: true,
-            asked,
+            is_pre_vote: true,
+            requested_term,
             votes: BTreeMap::from([(core.id(), true)]),
             own_vote: None,
             timer: Timer::new(core.random_election_timeout()),
@@ -65,8 +65,8 @@ impl Candidate {
             }
         }
         let mut candidate = Candidate {
-            is_pre: false,
-            asked: core.term,
+            is_pre_vote: false,
+            requested_term: core.term,
             votes: BTreeMap::new(),
             own_vote: Some(core.writes.next_token()),
             timer: Timer::new(core.random_election_timeout()),
@@ -95,7 +95,7 @@ impl Candidate {
 
     /// Handles a vote reply. Only each voter's first reply to the current request counts.
     pub(crate) fn on_reply(&mut self, from: NodeId, reply: VoteReply, is_pre: bool) {
-        if self.is_pre == is_pre && reply.term == self.asked {
+        if self.is_pre_vote == is_pre && reply.term == self.requested_term {
             self.votes.entry(from).or_insert(reply.granted);
         }
     }

@@ -10,7 +10,7 @@ use rand_chacha::rand_core::Rng;
 use crate::bugs::Bug;
 use crate::config::Config;
 use crate::conflict::Conflict;
-use crate::effects::{Effects, Load, LoadTarget, Persist, ReadOutcome};
+use crate::effects::{Effects, LoadRequest, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::inflight::EntrySizeQueue;
@@ -25,7 +25,7 @@ use crate::types::{
     Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,
     ProposalId, ReadId, Term, Token,
 };
-use crate::writes::Writes;
+use crate::writes::WriteTracker;
 
 /// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are rejected, because
 /// incrementing them could overflow.
@@ -45,7 +45,7 @@ pub(crate) struct Core {
     /// The candidate for which this node voted in `term`.
     pub(crate) vote: Option<NodeId>,
     pub(crate) log: Log,
-    pub(crate) writes: Writes,
+    pub(crate) writes: WriteTracker,
     pub(crate) memberships: Memberships,
 
     /// Commit index. committed <= last; it may be ahead of what is durable on this node.
@@ -65,7 +65,7 @@ pub(crate) struct Core {
     /// number (restart counter) at which this was detected.
     pub(crate) suspicion: Option<Boot>,
     /// Token of the disk write that clears the suspect state (possible data loss).
-    pub(crate) clearing: Option<Token>,
+    pub(crate) clear_suspicion_write: Option<Token>,
     /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
     /// Set if committed entries of this node are missing from the leader's log.
@@ -76,34 +76,34 @@ pub(crate) struct Core {
     /// The newest complete snapshot file of this node.
     pub(crate) snapshot: Option<SnapshotMeta>,
     /// Set while the driver is creating a snapshot.
-    pub(crate) making: Option<PendingSnapshot>,
+    pub(crate) pending_snapshot: Option<PendingSnapshot>,
     /// The snapshot being received or installed.
     pub(crate) receiving: Option<crate::receive::IncomingSnapshot>,
     /// A pending log compaction, waiting for the checksum of the last compacted entry to be read from disk.
-    pub(crate) cutting: Option<(LoadId, EntryId)>,
+    pub(crate) pending_compaction: Option<(LoadId, EntryId)>,
 
     /// The latest known boot number (restart counter) of each member; replies sent before a member's latest restart are
     /// ignored. The counter is reset with each incarnation.
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
     /// Target index of a compaction that the driver allowed but that is deferred, because members still need some of
     /// the entries.
-    pub(crate) put_off: Option<Index>,
+    pub(crate) deferred_compaction: Option<Index>,
     /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
     /// Highest index replicated to all members, as last reported by the leader.
-    pub(crate) everywhere: Index,
+    pub(crate) min_match_index: Index,
     /// Purpose of each pending read from disk.
     pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
     pub(crate) next_load: LoadId,
     /// Proposals collected since the effects were last taken, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
     /// Local reads that are waiting for a read index from the leader.
-    pub(crate) asked: ForwardedReads,
+    pub(crate) forwarded_reads: ForwardedReads,
 
     /// Effects collected since the driver last took them.
     pub(crate) out: Effects,
     /// The next disk write, which is assembled until the driver takes the effects.
-    pub(crate) draft: Persist,
+    pub(crate) next_write: Persist,
     /// Whether any input was processed since the effects were last taken.
     pub(crate) is_dirty: bool,
 }
@@ -112,7 +112,7 @@ pub(crate) struct Core {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PendingSnapshot {
     /// Tick of the last request.
-    pub(crate) asked: u64,
+    pub(crate) requested_at: u64,
     /// The applied index at the time of the request. The snapshot will end at this index or later.
     pub(crate) from: Index,
 }
@@ -127,7 +127,7 @@ pub(crate) enum LoadPurpose {
     /// A snapshot chunk for this peer.
     Chunk(NodeId),
     /// The last entry to be removed by a compaction, for its checksum.
-    Cut,
+    Compaction,
 }
 
 impl Core {
@@ -226,7 +226,7 @@ impl Core {
     /// Sends a message once the current write and all earlier ones are durable.
     pub(crate) fn send_after_persist(&mut self, to: NodeId, body: Body) {
         let message = self.build_message(body);
-        self.draft.then_send.push((to, message));
+        self.next_write.then_send.push((to, message));
     }
 
     /// Sends a reply in the current term. Receivers rely on that term, so the reply is sent only once term and vote are
@@ -247,11 +247,11 @@ impl Core {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
-    pub(crate) fn request_disk_read(&mut self, purpose: LoadPurpose, what: LoadTarget) -> LoadId {
+    pub(crate) fn request_disk_read(&mut self, purpose: LoadPurpose, target: LoadTarget) -> LoadId {
         let id = self.next_load;
         self.next_load = LoadId(id.0 + 1);
         self.loads.insert(id, purpose);
-        self.out.load.push(Load { id, what });
+        self.out.load.push(LoadRequest { id, target });
         id
     }
 
@@ -267,7 +267,7 @@ impl Core {
 
     /// Appends an entry to the in-memory log and to the current write.
     pub(crate) fn append(&mut self, entry: Entry) {
-        self.draft.entries.push(entry.clone());
+        self.next_write.entries.push(entry.clone());
         self.log.append(entry);
     }
 
@@ -297,16 +297,16 @@ impl Core {
             self.writes.truncate_from(from);
         }
         while self
-            .draft
+            .next_write
             .entries
             .last()
             .is_some_and(|entry| entry.index() >= from)
         {
-            self.draft.entries.pop();
+            self.next_write.entries.pop();
         }
         if from <= self.writes.last_submitted_index() {
-            let earlier = self.draft.truncate_from.unwrap_or(from);
-            self.draft.truncate_from = Some(earlier.min(from));
+            let earlier = self.next_write.truncate_from.unwrap_or(from);
+            self.next_write.truncate_from = Some(earlier.min(from));
             self.writes.rewind_to(from.prev());
         }
         if !self.is_bug_injected(Bug::R5Rollback) && self.memberships.truncate_from(from) {
@@ -327,15 +327,15 @@ impl Core {
             promised,
         );
         self.writes.rewind_to(meta.last.index);
-        self.draft.entries.clear();
-        self.draft.truncate_from = None;
-        self.draft.compact_to = None;
-        self.draft.reset_to = Some(meta.clone());
+        self.next_write.entries.clear();
+        self.next_write.truncate_from = None;
+        self.next_write.compact_to = None;
+        self.next_write.reset_to = Some(meta.clone());
         self.committed = self.committed.max(meta.last.index);
         self.memberships
             .reset(meta.last.index, meta.configuration.clone());
         self.on_configuration_changed();
-        self.cutting = None;
+        self.pending_compaction = None;
     }
 
     /// Advances the commit index, which never decreases and never exceeds the log.
@@ -443,20 +443,20 @@ impl Core {
     pub(crate) fn finalize_write(&mut self) {
         let promise = (self.term, self.vote);
         let is_promised = self.writes.is_vote_submitted(promise.0, promise.1);
-        let is_log_touched = !self.draft.entries.is_empty()
-            || self.draft.truncate_from.is_some()
-            || self.draft.reset_to.is_some()
-            || self.draft.compact_to.is_some();
+        let is_log_touched = !self.next_write.entries.is_empty()
+            || self.next_write.truncate_from.is_some()
+            || self.next_write.reset_to.is_some()
+            || self.next_write.compact_to.is_some();
         let is_empty = is_promised
             && !is_log_touched
-            && self.draft.chunk.is_none()
-            && !self.draft.raise_suspicion
-            && !self.draft.clear_suspicion
-            && self.draft.then_send.is_empty();
+            && self.next_write.chunk.is_none()
+            && !self.next_write.raise_suspicion
+            && !self.next_write.clear_suspicion
+            && self.next_write.then_send.is_empty();
         if is_empty {
             return;
         }
-        let mut persist = std::mem::take(&mut self.draft);
+        let mut persist = std::mem::take(&mut self.next_write);
         if !is_promised || is_log_touched {
             let commit = self.committed;
             persist.hard_state = Some(HardState {
@@ -485,12 +485,12 @@ impl Core {
     /// checksum depends on it.
     pub(crate) fn compact(&mut self, limit: Index) {
         let limit = limit.min(self.applied).min(self.log.durable());
-        if self.is_installing() || self.cutting.is_some() || limit <= self.log.base().id.index {
+        if self.is_installing() || self.pending_compaction.is_some() || limit <= self.log.base().id.index {
             return;
         }
         let retained = self.config.retained_bytes_max;
         let cut = if self.log.base().id.index > Index(0) || self.space != DiskSpaceLevel::Ample {
-            let needed_by_none = limit.min(self.everywhere);
+            let needed_by_none = limit.min(self.min_match_index);
             self.log.compaction_index(limit, retained).max(needed_by_none)
         } else {
             self.log.compaction_index(limit, retained + retained / 4)
@@ -507,14 +507,14 @@ impl Core {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.cutting = Some((self.request_disk_read(LoadPurpose::Cut, what), id));
+                self.pending_compaction = Some((self.request_disk_read(LoadPurpose::Compaction, what), id));
             }
         }
     }
 
     /// Continues a compaction after the last entry to be removed has been read from disk.
     pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &LoadResult) {
-        let Some((_, cut)) = self.cutting.take_if(|cutting| cutting.0 == id) else {
+        let Some((_, cut)) = self.pending_compaction.take_if(|cutting| cutting.0 == id) else {
             return;
         };
         let LoadResult::Entries(entries) = loaded else {
@@ -540,7 +540,7 @@ impl Core {
         );
         self.log.compact_to(base);
         self.memberships.compact_to(base.id.index);
-        self.draft.compact_to = Some(base);
+        self.next_write.compact_to = Some(base);
         assert!(
             self.memberships.configuration_at_index(base.id.index).is_some(),
             "no membership exists at the compaction point"

@@ -22,7 +22,7 @@ pub struct Effects {
     /// share one sync.
     pub persist: Option<Persist>,
     /// Data to read from disk. Results are passed back as [`crate::Input::Loaded`], in any order.
-    pub load: Vec<Load>,
+    pub load: Vec<LoadRequest>,
     /// The next committed entries, to be applied in order; empty if there are none. All of them are durable
     /// on this node.
     pub apply: Vec<Entry>,
@@ -83,11 +83,11 @@ pub struct ChunkWrite {
 
 /// A request to read from disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Load {
+pub struct LoadRequest {
     /// Request ID, echoed in the response.
     pub id: LoadId,
     /// The data to read.
-    pub what: LoadTarget,
+    pub target: LoadTarget,
 }
 
 /// The data that a disk read must return.
@@ -124,8 +124,8 @@ pub struct ReadOutcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotWork {
     /// A member needs entries that are no longer in the log. Create a snapshot at the current applied index and respond
-    /// with [`crate::Input::SnapshotMade`].
-    Make {
+    /// with [`crate::Input::SnapshotCreated`].
+    Create {
         /// The snapshot must include this index.
         at_least: Index,
     },

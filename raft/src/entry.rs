@@ -36,7 +36,7 @@ impl EntryKind {
     }
 }
 
-/// An entry of the log. The leader that appends it sets all fields ([`Entry::seal`]); other nodes store and
+/// An entry of the log. The leader that appends it sets all fields ([`Entry::with_checksum`]); other nodes store and
 /// forward them unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -58,7 +58,7 @@ impl Entry {
     pub const OVERHEAD_BYTES: usize = 64;
 
     /// Creates an entry with its checksum.
-    pub fn seal(id: EntryId, kind: EntryKind, payload: Bytes, previous: Checksum) -> Entry {
+    pub fn with_checksum(id: EntryId, kind: EntryKind, payload: Bytes, previous: Checksum) -> Entry {
         let checksum = checksum(id, kind, &payload, previous);
         Entry {
             id,

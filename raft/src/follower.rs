@@ -106,8 +106,8 @@ impl Core {
         }
         if append.previous.index >= base && !self.log.contains_entry(append.previous) {
             let hint = self.log.last_possible_match(append.previous);
-            let asked = append.previous.index;
-            self.reply(from, Body::AppendReply(AppendReply::Rejected { asked, hint }));
+            let previous_index = append.previous.index;
+            self.reply(from, Body::AppendReply(AppendReply::Rejected { previous_index, hint }));
             return;
         }
         // Compacted entries are committed, so the leader's log contains the same ones.
@@ -209,10 +209,10 @@ impl Core {
     }
 
     pub(crate) fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat) {
-        if heartbeat.held.is_some_and(|held| self.has_lost_entry(held)) {
-            self.raise_suspicion();
+        if heartbeat.last_acknowledged.is_some_and(|held| self.has_lost_entry(held)) {
+            self.mark_possible_data_loss();
         }
-        self.everywhere = heartbeat.everywhere;
+        self.min_match_index = heartbeat.min_match_index;
         // The leader has capped the commit index at what it knows to be in this log. A suspect node (one with possible
         // data loss) may be missing these entries, or have different ones from an older copy of its data directory. It
         // gets the commit index from appends instead, which identify the preceding entry.
@@ -253,7 +253,7 @@ impl Core {
         };
         self.forward_proposals(leader, proposals);
         let now = self.now;
-        let ids = self.asked.take_due(now);
+        let ids = self.forwarded_reads.take_reads_to_send(now);
         if !ids.is_empty() {
             self.send(leader, Body::ReadIndex(ids));
         }
@@ -282,22 +282,22 @@ impl Core {
         &mut self,
         to: NodeId,
         proposals: &[Proposal],
-        refusal: Refusal,
+        rejection: Refusal,
     ) {
-        let result = Err(refusal);
-        let refused = proposals
+        let result = Err(rejection);
+        let rejected = proposals
             .iter()
             .map(|proposal| ProposalOutcome {
                 id: proposal.id,
                 result,
             })
             .collect();
-        self.send(to, Body::ForwardReply(refused));
+        self.send(to, Body::ForwardReply(rejected));
     }
 
     /// Handles the leader's reply to local read index requests.
     pub(crate) fn on_read_index_reply(&mut self, reply: ReadIndexReply) {
-        if reply.asker != self.identity.boot {
+        if reply.requester_boot != self.identity.boot {
             return;
         }
         // The responder was no longer the leader. The reads stay pending and are sent to the next leader.
@@ -305,7 +305,7 @@ impl Core {
             return;
         }
         for id in reply.ids {
-            if self.asked.remove(id) {
+            if self.forwarded_reads.remove(id) {
                 self.emit_read_outcome(id, reply.result);
             }
         }
@@ -313,17 +313,17 @@ impl Core {
 
     /// Retries read index requests that may have been lost, and rejects reads that have timed out.
     pub(crate) fn tick_reads(&mut self) {
-        if self.asked.count() == 0 {
+        if self.forwarded_reads.count() == 0 {
             return;
         }
         let now = self.now;
         for id in self
-            .asked
+            .forwarded_reads
             .take_expired(now, 2 * u64::from(self.config.election_ticks))
         {
             self.emit_read_outcome(id, Err(Refusal::NoLeader));
         }
-        self.asked.retry(now, 2 * u64::from(self.config.heartbeat_ticks));
+        self.forwarded_reads.retry(now, 2 * u64::from(self.config.heartbeat_ticks));
     }
 }
 

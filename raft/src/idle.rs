@@ -14,12 +14,12 @@ impl Raft {
         let core = &self.core;
         // Each kind of pending work below is retried after some ticks.
         let has_work = self.has_effects()
-            || core.put_off.is_some()
-            || core.making.is_some()
+            || core.deferred_compaction.is_some()
+            || core.pending_snapshot.is_some()
             || core.receiving.is_some()
             || core.apply_load.is_some()
             || core.apply_paused_until > core.now
-            || core.asked.count() > 0;
+            || core.forwarded_reads.count() > 0;
         if has_work {
             return 0;
         }

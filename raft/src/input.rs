@@ -45,9 +45,9 @@ pub enum Input {
         /// The data that was read.
         result: LoadResult,
     },
-    /// The snapshot requested by [`crate::SnapshotWork::Make`] is complete and synced on this node's disk. `None` if it
+    /// The snapshot requested by [`crate::SnapshotWork::Create`] is complete and synced on this node's disk. `None` if it
     /// could not be created; the core requests it again when needed.
-    SnapshotMade(Option<SnapshotMeta>),
+    SnapshotCreated(Option<SnapshotMeta>),
     /// The state machine has loaded the snapshot of [`crate::SnapshotWork::Install`].
     Installed(SnapshotMeta),
     /// The complete snapshot file does not match its metadata and was discarded. This must precede the

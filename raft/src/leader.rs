@@ -37,7 +37,7 @@ pub(crate) struct Leader {
     uncommitted: EntrySizeQueue,
     /// Set when the leader must step down after the current batch of inputs, because it has lost its quorum
     /// or was removed.
-    is_over: bool,
+    must_step_down: bool,
 }
 
 impl Leader {
@@ -52,18 +52,18 @@ impl Leader {
             reads: LeaderReads::default(),
             transfer: None,
             uncommitted: EntrySizeQueue::default(),
-            is_over: false,
+            must_step_down: false,
         };
         leader.update_peers(core);
         leader.noop = leader.append(core, EntryKind::Noop, Bytes::new()).index;
-        for id in core.asked.take_all() {
-            leader.queue_read(core, PendingRead { asker: None, id });
+        for id in core.forwarded_reads.take_all() {
+            leader.queue_read(core, PendingRead { requester: None, id });
         }
         leader
     }
 
     pub(crate) fn must_step_down(&self) -> bool {
-        self.is_over
+        self.must_step_down
     }
 
     pub(crate) fn uncommitted_bytes(&self) -> usize {
@@ -125,7 +125,7 @@ impl Leader {
                 })
         };
         if !core.configuration().has_quorum(is_heard) {
-            self.is_over = true;
+            self.must_step_down = true;
         }
     }
 
@@ -133,13 +133,13 @@ impl Leader {
     fn send_heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
-        let everywhere = self.min_match_index(core);
+        let min_match_index = self.min_match_index(core);
         for (id, peer) in &self.peers {
             let heartbeat = Heartbeat {
                 commit: core.committed.min(peer.matched),
                 round: self.round,
-                held: core.last_acknowledged_entry(*id, peer.promised.max(peer.matched)),
-                everywhere,
+                last_acknowledged: core.last_acknowledged_entry(*id, peer.matched_before_restart.max(peer.matched)),
+                min_match_index,
             };
             core.send(*id, Body::Heartbeat(heartbeat));
         }
@@ -157,18 +157,18 @@ impl Leader {
     pub(crate) fn propose(&mut self, core: &mut Core, proposals: Vec<Proposal>, from: Option<NodeId>) {
         let ample = self.space_rejection(core, false);
         let scarce = self.space_rejection(core, true);
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for proposal in proposals {
             let space = if proposal.essential { scarce } else { ample };
-            let refusal = self.proposal_rejection(core, &proposal, space);
-            match (refusal, from) {
-                (Some(refusal), Some(_)) => {
-                    refused.push(ProposalOutcome {
+            let rejection = self.proposal_rejection(core, &proposal, space);
+            match (rejection, from) {
+                (Some(rejection), Some(_)) => {
+                    rejected.push(ProposalOutcome {
                         id: proposal.id,
-                        result: Err(refusal),
+                        result: Err(rejection),
                     });
                 }
-                (Some(refusal), None) => core.emit_proposal_outcome(proposal.id, Err(refusal)),
+                (Some(rejection), None) => core.emit_proposal_outcome(proposal.id, Err(rejection)),
                 (None, from) => {
                     let id = self.append(core, EntryKind::Command, proposal.payload);
                     if from.is_none() {
@@ -177,8 +177,8 @@ impl Leader {
                 }
             }
         }
-        if let (Some(from), false) = (from, refused.is_empty()) {
-            core.send(from, Body::ForwardReply(refused));
+        if let (Some(from), false) = (from, rejected.is_empty()) {
+            core.send(from, Body::ForwardReply(rejected));
         }
     }
 
@@ -237,8 +237,8 @@ impl Leader {
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
         };
-        if let Some(refusal) = self.change_rejection(core) {
-            return Err(refusal);
+        if let Some(rejection) = self.change_rejection(core) {
+            return Err(rejection);
         }
         Ok(self.append_configuration(core, next))
     }
@@ -326,14 +326,14 @@ impl Leader {
             suspect.target = target;
         }
         if is_reply {
-            peer.heard_at = core.now;
+            peer.last_reply_at = core.now;
         }
     }
 
     pub(crate) fn on_append_reply(&mut self, core: &mut Core, from: NodeId, reply: AppendReply) {
         match reply {
             AppendReply::Accepted { matched } => self.on_append_accepted(core, from, matched),
-            AppendReply::Rejected { asked, hint } => self.on_append_rejected(core, from, asked, hint),
+            AppendReply::Rejected { previous_index, hint } => self.on_append_rejected(core, from, previous_index, hint),
             AppendReply::NoSpace => {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
@@ -415,7 +415,7 @@ impl Leader {
             } else {
                 self.peers
                     .get(&id)
-                    .map_or(Index(0), Progress::counted_match_index)
+                    .map_or(Index(0), Progress::quorum_match_index)
             }
         };
         let Some(agreed) = core.configuration().quorum_value(matched) else {
@@ -436,7 +436,7 @@ impl Leader {
         if core.memberships.index() <= core.committed && !core.is_voter() {
             // The leader's own removal is committed (thesis §4.2.2). The messages sent before it steps down
             // notify the other members.
-            self.is_over = true;
+            self.must_step_down = true;
         }
     }
 
@@ -460,7 +460,7 @@ impl Leader {
         if reply.round > self.round {
             return;
         }
-        peer.echoed = peer.echoed.max(reply.round);
+        peer.acked_round = peer.acked_round.max(reply.round);
         if !core.is_bug_injected(Bug::R14) {
             self.resume_replication(core, from, reply);
         }
@@ -474,24 +474,24 @@ impl Leader {
     /// Queues a read. It waits until the no-op is committed (thesis §6.4) and a quorum has acknowledged a later
     /// heartbeat.
     pub(crate) fn queue_read(&mut self, core: &mut Core, reader: PendingRead) {
-        if let Err(refusal) = self.reads.add(reader, core.now, core.config.readers_max) {
-            respond_to_reads(core, vec![reader], Err(refusal));
+        if let Err(rejection) = self.reads.add(reader, core.now, core.config.readers_max) {
+            respond_to_reads(core, vec![reader], Err(rejection));
         }
     }
 
     /// Handles a read index request from a follower.
     pub(crate) fn on_read_index(&mut self, core: &mut Core, from: NodeId, boot: Boot, ids: Vec<ReadId>) {
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for id in ids {
             let reader = PendingRead {
-                asker: Some((from, boot)),
+                requester: Some((from, boot)),
                 id,
             };
             if self.reads.add(reader, core.now, core.config.readers_max).is_err() {
-                refused.push(reader);
+                rejected.push(reader);
             }
         }
-        respond_to_reads(core, refused, Err(Refusal::Overloaded));
+        respond_to_reads(core, rejected, Err(Refusal::Overloaded));
     }
 
     fn start_reads(&mut self, core: &mut Core) {
@@ -522,7 +522,7 @@ impl Leader {
             if id == core.id() {
                 self.round
             } else {
-                self.peers.get(&id).map_or(0, Progress::counted_heartbeat_round)
+                self.peers.get(&id).map_or(0, Progress::quorum_heartbeat_round)
             }
         };
         if let Some(agreed) = core.configuration().quorum_value(echoed) {
@@ -548,16 +548,16 @@ impl Leader {
 
     /// Steps down. Forwarded reads are rejected; local reads wait for the next leader.
     pub(crate) fn step_down(mut self, core: &mut Core, leader: Option<NodeId>) {
-        let refusal = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
+        let rejection = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
         let (own, others) = self
             .reads
             .take_all()
             .into_iter()
-            .partition(|reader| reader.asker.is_none());
-        respond_to_reads(core, others, Err(refusal));
+            .partition(|reader| reader.requester.is_none());
+        respond_to_reads(core, others, Err(rejection));
         let own: Vec<PendingRead> = own;
         for reader in own {
-            core.asked.add(reader.id, core.now);
+            core.forwarded_reads.add(reader.id, core.now);
         }
     }
 }
@@ -566,12 +566,12 @@ impl Leader {
 fn respond_to_reads(core: &mut Core, readers: Vec<PendingRead>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {
-        match reader.asker {
+        match reader.requester {
             None => core.emit_read_outcome(reader.id, result),
-            Some(asker) => others.entry(asker).or_default().push(reader.id),
+            Some(requester_boot) => others.entry(requester_boot).or_default().push(reader.id),
         }
     }
-    for ((node, asker), ids) in others {
-        core.send(node, Body::ReadIndexReply(ReadIndexReply { ids, result, asker }));
+    for ((node, requester_boot), ids) in others {
+        core.send(node, Body::ReadIndexReply(ReadIndexReply { ids, result, requester_boot }));
     }
 }

@@ -32,7 +32,7 @@
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
 //! | `reads` | serve once that index is applied | - |
 //! | `outcomes` | report rejections, and the positions of appended entries, to the proposers | - |
-//! | `snapshot` | create one, or install the one received. If `apply` is set too, it comes first | [`Input::SnapshotMade`], [`Input::Installed`] |
+//! | `snapshot` | create one, or install the one received. If `apply` is set too, it comes first | [`Input::SnapshotCreated`], [`Input::Installed`] |
 //! | `role`, `configuration` | notify observers; connect to the members | - |
 //!
 //! # Ordering rules
@@ -46,7 +46,7 @@
 //!    earlier ones.
 //! 4. A changed term or vote must be durable wherever recovery looks for it before `then_send` is sent. `hard_state`
 //!    also accompanies entries; then only `commit` is new, and losing it is harmless.
-//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `LoadResult`, `SnapshotMade` and
+//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `LoadResult`, `SnapshotCreated` and
 //!    `Installed` may arrive late; stale ones are ignored.
 //! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
 //! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied again, so
@@ -180,7 +180,7 @@ pub use bugs::Bug;
 pub use config::Config;
 pub use conflict::Conflict;
 pub use effects::{
-    ChunkWrite, Effects, Load, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotWork,
+    ChunkWrite, Effects, LoadRequest, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotWork,
 };
 pub use entry::{Entry, EntryKind};
 pub use error::{ConfigError, Refusal};

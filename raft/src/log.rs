@@ -147,7 +147,7 @@ impl Log {
 
     /// Creates the next entry.
     pub(crate) fn create_next_entry(&self, term: Term, kind: EntryKind, payload: Bytes) -> Entry {
-        Entry::seal(
+        Entry::with_checksum(
             EntryId {
                 term,
                 index: self.last.index.next(),

@@ -120,7 +120,7 @@ pub enum AppendReply {
     /// The follower's log does not contain the entry before the appended ones.
     Rejected {
         /// `previous.index` of the rejected append, to identify it.
-        asked: Index,
+        previous_index: Index,
         /// Entry at which to probe next. The logs can match at most up to it: it is the follower's last entry, or the
         /// last one whose term is not higher than the requested one. The term is the follower's.
         hint: EntryId,
@@ -138,10 +138,10 @@ pub struct Heartbeat {
     /// the leader when this heartbeat was sent.
     pub round: u64,
     /// The last entry that the receiver has acknowledged to this leader, if any.
-    pub held: Option<AcknowledgedEntry>,
+    pub last_acknowledged: Option<AcknowledgedEntry>,
     /// Every member has acknowledged the log up to this index; 0 if unknown. If the receiver becomes the leader, it
     /// need not retain these entries for other members.
-    pub everywhere: Index,
+    pub min_match_index: Index,
 }
 
 /// An entry that a member has acknowledged to the leader of this term, possibly before a restart. Nothing may remove it
@@ -201,7 +201,7 @@ pub struct SnapshotReply {
     pub next_offset: u64,
     /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` from older
     /// versions.
-    pub asked: Option<u64>,
+    pub chunk_offset: Option<u64>,
     /// Set when the snapshot is fully installed or not needed: the log matches the leader's up to this index.
     pub installed: Option<Index>,
 }
@@ -236,7 +236,7 @@ pub struct ReadIndexReply {
     pub result: Result<Index, Refusal>,
     /// Boot number (restart counter) of the requesting node. A restarted node ignores replies to requests from before
     /// the restart.
-    pub asker: Boot,
+    pub requester_boot: Boot,
 }
 
 /// Clears a node's suspect state (possible data loss). Only valid for the two boot numbers (restart counters) given

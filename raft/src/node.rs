@@ -25,7 +25,7 @@ use crate::recovered::{Identity, RecoveredState};
 use crate::role::{Role, Timer};
 use crate::status::{PeerStatus, Status};
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Term, Token};
-use crate::writes::Writes;
+use crate::writes::WriteTracker;
 
 /// One node of a Raft group. See the crate documentation for the contract with its driver.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl Raft {
             term: recovered.hard_state.term,
             vote: recovered.hard_state.vote,
             log,
-            writes: Writes::new(recovered.hard_state, last),
+            writes: WriteTracker::new(recovered.hard_state, last),
             memberships: Memberships::new(recovered.configurations, base),
             committed: recovered.hard_state.commit.min(last).max(recovered.applied),
             applying: recovered.applied,
@@ -86,23 +86,23 @@ impl Raft {
             apply_paused_until: 0,
             suspicion: recovered.suspicion,
             conflict: None,
-            clearing: None,
+            clear_suspicion_write: None,
             acknowledged: (Term(0), Index(0)),
             space: DiskSpaceLevel::Ample,
             snapshot: recovered.snapshot,
-            making: None,
+            pending_snapshot: None,
             receiving: None,
-            cutting: None,
+            pending_compaction: None,
             boots: BTreeMap::new(),
-            put_off: None,
+            deferred_compaction: None,
             keep_bytes_max: u64::MAX,
-            everywhere: Index(0),
+            min_match_index: Index(0),
             loads: BTreeMap::new(),
             next_load: LoadId(1),
             forwards: Vec::new(),
-            asked: ForwardedReads::default(),
+            forwarded_reads: ForwardedReads::default(),
             out: Effects::default(),
-            draft: Persist::default(),
+            next_write: Persist::default(),
             is_dirty: true,
         };
         let role = Role::Follower(Follower {
@@ -147,7 +147,7 @@ impl Raft {
             Input::Applied(index) => self.core.on_applied(index),
             Input::Compact(index) => self.on_compact(index),
             Input::Loaded { id, result } => self.on_loaded(id, result),
-            Input::SnapshotMade(meta) => self.core.on_snapshot_created(meta),
+            Input::SnapshotCreated(meta) => self.core.on_snapshot_created(meta),
             Input::Installed(meta) => self.on_snapshot_installed(&meta),
             Input::SnapshotRefused(meta) => self.core.on_snapshot_rejected(&meta),
             Input::Unreachable(id) => self.on_unreachable(id),
@@ -172,7 +172,7 @@ impl Raft {
 
     /// True while this node leads other members and has uncommitted entries. During that time the driver may delay
     /// additional proposals, so that they share one write and one message.
-    pub fn is_committing(&self) -> bool {
+    pub fn has_uncommitted_entries(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => !leader.peers.is_empty() && leader.uncommitted_bytes() > 0,
             Role::Follower(_) | Role::Candidate(_) => false,
@@ -235,7 +235,7 @@ impl Raft {
             .core
             .now
             .is_multiple_of(u64::from(self.core.config.election_ticks))
-            && let Some(index) = self.core.put_off
+            && let Some(index) = self.core.deferred_compaction
         {
             self.on_compact(index);
         }
@@ -275,8 +275,8 @@ impl Raft {
         let Role::Candidate(candidate) = &self.role else {
             return;
         };
-        match (candidate.tally_votes(&self.core), candidate.is_pre) {
-            (VoteTally::Open, _) => {}
+        match (candidate.tally_votes(&self.core), candidate.is_pre_vote) {
+            (VoteTally::Pending, _) => {}
             (VoteTally::Lost, _) => self.become_follower(self.core.term, None),
             (VoteTally::Won, true) => self.campaign(false),
             (VoteTally::Won, false) => {
@@ -326,7 +326,7 @@ impl Raft {
     // --- messages -----------------------------------------------------------------------------
 
     fn on_message(&mut self, message: Message) {
-        if self.is_ignored(&message) {
+        if self.should_drop_message(&message) {
             return;
         }
         self.record_sender(&message);
@@ -336,7 +336,7 @@ impl Raft {
     }
 
     /// True for messages that must have no effect at all, not even on the term.
-    fn is_ignored(&self, message: &Message) -> bool {
+    fn should_drop_message(&self, message: &Message) -> bool {
         let sender = &message.sender;
         if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > TERM_AND_INDEX_MAX {
             return true;
@@ -540,7 +540,7 @@ impl Raft {
                 let reply = ReadIndexReply {
                     ids,
                     result: Err(not_leader_rejection(leader)),
-                    asker: boot,
+                    requester_boot: boot,
                 };
                 self.core.send(from, Body::ReadIndexReply(reply));
             }
@@ -559,9 +559,9 @@ impl Raft {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
             && cleared.boot == self.core.identity.boot;
-        if is_meant && self.core.clearing.is_none() {
-            self.core.clearing = Some(self.core.writes.next_token());
-            self.core.draft.clear_suspicion = true;
+        if is_meant && self.core.clear_suspicion_write.is_none() {
+            self.core.clear_suspicion_write = Some(self.core.writes.next_token());
+            self.core.next_write.clear_suspicion = true;
         }
     }
 
@@ -606,16 +606,16 @@ impl Raft {
         let has_leader = self.leader().is_some();
         for id in ids {
             match &mut self.role {
-                Role::Leader(leader) => leader.queue_read(&mut self.core, PendingRead { asker: None, id }),
+                Role::Leader(leader) => leader.queue_read(&mut self.core, PendingRead { requester: None, id }),
                 // If this node's committed entries conflict with the leader's, the leader's read index is not
                 // valid for the local log.
                 _ if !has_leader || self.core.conflict.is_some() => {
                     self.core.emit_read_outcome(id, Err(Refusal::NoLeader));
                 }
-                _ if self.core.asked.count() >= self.core.config.readers_max => {
+                _ if self.core.forwarded_reads.count() >= self.core.config.readers_max => {
                     self.core.emit_read_outcome(id, Err(Refusal::Overloaded));
                 }
-                _ => self.core.asked.add(id, self.core.now),
+                _ => self.core.forwarded_reads.add(id, self.core.now),
             }
         }
     }
@@ -633,10 +633,10 @@ impl Raft {
         }
         if self
             .core
-            .clearing
+            .clear_suspicion_write
             .is_some_and(|token| self.core.writes.is_durable(token))
         {
-            self.core.clearing = None;
+            self.core.clear_suspicion_write = None;
             self.core.suspicion = None;
         }
         self.core.advance_install();
@@ -653,12 +653,12 @@ impl Raft {
     fn on_compact(&mut self, index: Index) {
         let limit = match &mut self.role {
             Role::Leader(leader) => {
-                self.core.everywhere = leader.min_match_index(&self.core);
+                self.core.min_match_index = leader.min_match_index(&self.core);
                 leader.compaction_limit(&self.core, index)
             }
             _ => index,
         };
-        self.core.put_off = (limit < index).then_some(index);
+        self.core.deferred_compaction = (limit < index).then_some(index);
         self.core.compact(limit);
     }
 
@@ -666,7 +666,7 @@ impl Raft {
         match self.core.loads.remove(&id) {
             None => {}
             Some(LoadPurpose::Apply) => self.core.on_apply_loaded(id, result),
-            Some(LoadPurpose::Cut) => self.core.on_compaction_entry_loaded(id, &result),
+            Some(LoadPurpose::Compaction) => self.core.on_compaction_entry_loaded(id, &result),
             Some(LoadPurpose::Peer(peer)) => {
                 self.run_if_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
             }
@@ -729,7 +729,7 @@ impl Raft {
     fn current_role(&self) -> RoleChange {
         let role = match &self.role {
             Role::Leader(_) => RoleKind::Leader,
-            Role::Candidate(candidate) if candidate.is_pre => RoleKind::PreCandidate,
+            Role::Candidate(candidate) if candidate.is_pre_vote => RoleKind::PreCandidate,
             Role::Candidate(_) => RoleKind::Candidate,
             Role::Follower(_) if self.core.is_voter() => RoleKind::Follower,
             Role::Follower(_) => RoleKind::Learner,

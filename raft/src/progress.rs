@@ -9,11 +9,11 @@ use crate::types::{Boot, DiskSpaceLevel, Index, LoadId};
 #[derive(Debug)]
 pub(crate) struct Progress {
     /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect
-    /// (may have lost data), and does not count while the peer is suspect ([`Progress::counted_match_index`]).
+    /// (may have lost data), and does not count while the peer is suspect ([`Progress::quorum_match_index`]).
     pub(crate) matched: Index,
     /// Index up to which the peer acknowledged this leader's log before its last restart. It counts again after the
     /// restarted peer has confirmed it.
-    pub(crate) promised: Index,
+    pub(crate) matched_before_restart: Index,
     /// Index of the next entry to send: a guess while probing, ahead of the acknowledgements while replicating. matched
     /// < next <= last + 1.
     pub(crate) next: Index,
@@ -21,14 +21,14 @@ pub(crate) struct Progress {
     /// Unacknowledged appends with entries. Empty unless replicating.
     pub(crate) inflight: Inflight,
     /// Highest commit index sent to the peer.
-    pub(crate) commit_told: Index,
+    pub(crate) sent_commit: Index,
     /// Set while entries for the peer are being read from disk.
     pub(crate) load: Option<LoadId>,
 
     /// Tick of the last reply in this term.
-    pub(crate) heard_at: u64,
+    pub(crate) last_reply_at: u64,
     /// Highest heartbeat round that the peer has acknowledged in this term.
-    pub(crate) echoed: u64,
+    pub(crate) acked_round: u64,
     /// The last heartbeat round before the latest append. If the peer acknowledges a later heartbeat while the append
     /// is still in flight, the append or its reply may be lost.
     pub(crate) sent_round: u64,
@@ -100,17 +100,17 @@ impl Progress {
     pub(crate) fn new(last: Index, boot: Boot, now: u64) -> Progress {
         Progress {
             matched: Index(0),
-            promised: Index(0),
+            matched_before_restart: Index(0),
             next: last.next(),
             mode: ReplicationMode::Probe {
                 is_waiting: false,
                 is_retry: false,
             },
             inflight: Inflight::default(),
-            commit_told: Index(0),
+            sent_commit: Index(0),
             load: None,
-            heard_at: now,
-            echoed: 0,
+            last_reply_at: now,
+            acked_round: 0,
             sent_round: 0,
             sent_at: now,
             boot,
@@ -125,7 +125,7 @@ impl Progress {
     }
 
     /// The match index that counts towards the commit quorum; 0 while the peer may have lost data.
-    pub(crate) fn counted_match_index(&self) -> Index {
+    pub(crate) fn quorum_match_index(&self) -> Index {
         if self.suspect.is_some() {
             Index(0)
         } else {
@@ -134,12 +134,12 @@ impl Progress {
     }
 
     /// Heartbeat round that counts towards a read quorum.
-    pub(crate) fn counted_heartbeat_round(&self) -> u64 {
-        if self.suspect.is_some() { 0 } else { self.echoed }
+    pub(crate) fn quorum_heartbeat_round(&self) -> u64 {
+        if self.suspect.is_some() { 0 } else { self.acked_round }
     }
 
     pub(crate) fn is_active(&self, now: u64, election_ticks: u32) -> bool {
-        now.saturating_sub(self.heard_at) <= u64::from(election_ticks)
+        now.saturating_sub(self.last_reply_at) <= u64::from(election_ticks)
     }
 
     /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
@@ -174,7 +174,7 @@ impl Progress {
     fn require_reconfirmation(&mut self, keep_match: bool) {
         self.round.is_done = false;
         if self.matched > Index(0) && !keep_match {
-            self.promised = self.promised.max(self.matched);
+            self.matched_before_restart = self.matched_before_restart.max(self.matched);
             self.next = self.matched.next();
             self.matched = Index(0);
         }

@@ -15,7 +15,7 @@ pub enum VoteTally {
     /// So many voters have rejected the candidate that a quorum is impossible.
     Lost,
     /// The election is undecided.
-    Open,
+    Pending,
 }
 
 /// The smallest number that is more than half of `count`.
@@ -61,7 +61,7 @@ impl Configuration {
             return VoteTally::Won;
         }
         if self.has_quorum(|id| vote(id) != Some(false)) {
-            VoteTally::Open
+            VoteTally::Pending
         } else {
             VoteTally::Lost
         }

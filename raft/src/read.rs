@@ -22,7 +22,7 @@ const ROUNDS_MAX: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PendingRead {
     /// The requesting node and its boot number (restart counter); `None` for a local read of the leader.
-    pub(crate) asker: Option<(NodeId, Boot)>,
+    pub(crate) requester: Option<(NodeId, Boot)>,
     pub(crate) id: ReadId,
 }
 
@@ -160,7 +160,7 @@ impl ForwardedReads {
     }
 
     /// Returns the reads whose read index request must be sent to the leader now.
-    pub(crate) fn take_due(&mut self, now: u64) -> Vec<ReadId> {
+    pub(crate) fn take_reads_to_send(&mut self, now: u64) -> Vec<ReadId> {
         if !std::mem::take(&mut self.is_due) {
             return Vec::new();
         }

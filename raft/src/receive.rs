@@ -32,7 +32,7 @@ pub(crate) struct IncomingSnapshot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum InstallStage {
     /// Waiting for more chunks.
-    Pieces,
+    ReceivingChunks,
     /// The last chunk is being written.
     Completing(Token),
     /// The log reset is being written.
@@ -82,19 +82,19 @@ impl Core {
             self.receiving = Some(IncomingSnapshot {
                 meta: chunk.meta.clone(),
                 received: 0,
-                stage: InstallStage::Pieces,
+                stage: InstallStage::ReceivingChunks,
             });
         }
-        let asked = Some(chunk.offset);
+        let chunk_offset = Some(chunk.offset);
         self.accept_chunk(chunk);
         let Some(receiving) = &self.receiving else { return };
         let reply = SnapshotReply {
             last: receiving.meta.last,
             next_offset: receiving.received,
-            asked,
+            chunk_offset,
             installed: None,
         };
-        if self.writes.is_idle() && self.draft.chunk.is_none() {
+        if self.writes.is_idle() && self.next_write.chunk.is_none() {
             self.reply(from, Body::SnapshotReply(reply));
         } else {
             self.send_after_persist(from, Body::SnapshotReply(reply));
@@ -112,7 +112,7 @@ impl Core {
             let reply = SnapshotReply {
                 last: chunk.meta.last,
                 next_offset: chunk.meta.size_bytes,
-                asked: Some(chunk.offset),
+                chunk_offset: Some(chunk.offset),
                 installed: None,
             };
             self.reply(to, Body::SnapshotReply(reply));
@@ -126,7 +126,7 @@ impl Core {
         let Some(receiving) = &mut self.receiving else {
             return;
         };
-        if receiving.stage != InstallStage::Pieces
+        if receiving.stage != InstallStage::ReceivingChunks
             || chunk.data.is_empty()
             || chunk.offset != receiving.received
         {
@@ -137,7 +137,7 @@ impl Core {
         if last {
             receiving.stage = InstallStage::Completing(token);
         }
-        let (offset, data) = match self.draft.chunk.take() {
+        let (offset, data) = match self.next_write.chunk.take() {
             // Two consecutive chunks in one batch of inputs are combined into one write.
             Some(earlier) if earlier.meta == chunk.meta && chunk.offset > 0 => {
                 (earlier.offset, concat_bytes(&earlier.data, &chunk.data))
@@ -145,7 +145,7 @@ impl Core {
             _ => (chunk.offset, chunk.data),
         };
         let meta = chunk.meta;
-        self.draft.chunk = Some(ChunkWrite {
+        self.next_write.chunk = Some(ChunkWrite {
             meta: meta.clone(),
             offset,
             data,
@@ -166,8 +166,8 @@ impl Core {
             InstallStage::Completing(token) if self.writes.is_durable(token) => self.reset_log_to_snapshot(),
             InstallStage::Resetting(token) if self.writes.is_durable(token) => {
                 let meta = receiving.meta.clone();
-                self.set_stage(InstallStage::Installing);
-                self.making = None;
+                self.set_install_stage(InstallStage::Installing);
+                self.pending_snapshot = None;
                 self.out.snapshot = Some(SnapshotWork::Install(meta));
             }
             _ => {}
@@ -184,7 +184,7 @@ impl Core {
         }
         let token = self.writes.next_token();
         self.reset_to_snapshot(&meta);
-        self.set_stage(InstallStage::Resetting(token));
+        self.set_install_stage(InstallStage::Resetting(token));
     }
 
     /// Discards a corrupt snapshot file. The leader gets no reply to the last chunk, resends it, learns that this node
@@ -194,7 +194,7 @@ impl Core {
             receiving.meta == *meta
                 && matches!(
                     receiving.stage,
-                    InstallStage::Pieces | InstallStage::Completing(_)
+                    InstallStage::ReceivingChunks | InstallStage::Completing(_)
                 )
         };
         if self.receiving.as_ref().is_some_and(is_received) {
@@ -239,7 +239,7 @@ impl Core {
         let reply = SnapshotReply {
             last: meta.last,
             next_offset: meta.size_bytes,
-            asked: None,
+            chunk_offset: None,
             installed: Some(index),
         };
         if index <= self.log.durable() {
@@ -249,7 +249,7 @@ impl Core {
         }
     }
 
-    fn set_stage(&mut self, stage: InstallStage) {
+    fn set_install_stage(&mut self, stage: InstallStage) {
         if let Some(receiving) = &mut self.receiving {
             receiving.stage = stage;
         }

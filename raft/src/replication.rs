@@ -61,7 +61,7 @@ impl Leader {
                         peer.inflight.clear();
                         peer.load = None;
                         peer.mode =
-                            ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                            ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
                     }
                     return self.send_snapshot(core, id);
                 }
@@ -243,7 +243,7 @@ fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<En
     let index = peer.next.prev();
     let term = core.log.term(index).expect("the term of the entry before an append must be known");
     let commit = core.committed;
-    peer.commit_told = commit;
+    peer.sent_commit = commit;
     peer.sent_round = round;
     peer.sent_at = core.now;
     core.send(
@@ -264,7 +264,7 @@ fn send_empty_append(core: &mut Core, id: NodeId, peer: &mut Progress, round: u6
 
 /// Announces the commit index immediately, because followers serve new data as soon as they know that it is committed.
 fn announce_commit(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
-    if matches!(peer.mode, ReplicationMode::Replicate) && peer.commit_told < core.committed {
+    if matches!(peer.mode, ReplicationMode::Replicate) && peer.sent_commit < core.committed {
         send_empty_append(core, id, peer, round);
     }
 }

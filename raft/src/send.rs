@@ -26,13 +26,13 @@ pub(crate) struct OutgoingSnapshot {
     /// Everything before this offset was sent. acked <= sent.
     sent: u64,
     /// Whether a progress query was sent since the transfer started or a message may have been lost.
-    is_asked: bool,
+    is_query_sent: bool,
     /// Whether the peer has replied at least once.
-    is_known: bool,
+    has_replied: bool,
     /// Ticks since the last reply about this snapshot.
     idle: u32,
     /// Ticks without a reply after which the peer is queried again.
-    patience: u32,
+    query_timeout_ticks: u32,
     /// The offset to which `sent` was last rewound. A second rejection because of the same missing chunk is ignored.
     rewound: Option<u64>,
     /// Offsets of the in-flight chunks and queries, in order. A peer on version 0.1 does not say which one it replies
@@ -45,15 +45,15 @@ pub(crate) struct OutgoingSnapshot {
 const INFLIGHT_OFFSETS_MAX: usize = 64;
 
 impl OutgoingSnapshot {
-    pub(crate) fn boxed(election_ticks: u32) -> Box<OutgoingSnapshot> {
+    pub(crate) fn new_boxed(election_ticks: u32) -> Box<OutgoingSnapshot> {
         Box::new(OutgoingSnapshot {
             meta: None,
             acked: 0,
             sent: 0,
-            is_asked: false,
-            is_known: false,
+            is_query_sent: false,
+            has_replied: false,
             idle: 0,
-            patience: election_ticks,
+            query_timeout_ticks: election_ticks,
             rewound: None,
             unanswered: VecDeque::new(),
         })
@@ -65,7 +65,7 @@ impl OutgoingSnapshot {
 
     /// Schedules a progress query, because chunks or replies may be lost.
     fn schedule_progress_query(&mut self) {
-        self.is_asked = false;
+        self.is_query_sent = false;
         self.idle = 0;
         self.rewound = None;
     }
@@ -79,7 +79,7 @@ impl OutgoingSnapshot {
     /// Returns whether the reply proves that an earlier chunk was lost.
     fn proves_chunk_loss(&mut self, reply: &SnapshotReply) -> bool {
         let oldest = self.unanswered.pop_front();
-        let asked = reply.asked.or(oldest).unwrap_or(self.sent);
+        let asked = reply.chunk_offset.or(oldest).unwrap_or(self.sent);
         reply.next_offset < asked.min(self.sent) && self.rewound != Some(reply.next_offset)
     }
 
@@ -108,26 +108,26 @@ impl Core {
         }
         let timeout = u64::from(self.config.election_ticks) * SNAPSHOT_RETRY_TIMEOUTS;
         if self
-            .making
-            .is_none_or(|making| self.now - making.asked >= timeout)
+            .pending_snapshot
+            .is_none_or(|making| self.now - making.requested_at >= timeout)
         {
-            let (asked, from) = (self.now, self.applied);
-            let first = self.making.unwrap_or(PendingSnapshot { asked, from });
-            self.making = Some(PendingSnapshot { asked, ..first });
-            self.out.snapshot = Some(SnapshotWork::Make { at_least: base });
+            let (requested_at, from) = (self.now, self.applied);
+            let first = self.pending_snapshot.unwrap_or(PendingSnapshot { requested_at, from });
+            self.pending_snapshot = Some(PendingSnapshot { requested_at, ..first });
+            self.out.snapshot = Some(SnapshotWork::Create { at_least: base });
         }
         None
     }
 
     /// Handles the driver's result of creating a snapshot; `None` on failure.
-    pub(crate) fn on_snapshot_created(&mut self, made: Option<SnapshotMeta>) {
-        let Some(meta) = made else {
+    pub(crate) fn on_snapshot_created(&mut self, created: Option<SnapshotMeta>) {
+        let Some(meta) = created else {
             // The snapshot is requested again after a while, because the cause of the failure probably still exists.
-            let asked = self.now;
-            self.making = self.making.map(|making| PendingSnapshot { asked, ..making });
+            let requested_at = self.now;
+            self.pending_snapshot = self.pending_snapshot.map(|making| PendingSnapshot { requested_at, ..making });
             return;
         };
-        self.making = None;
+        self.pending_snapshot = None;
         assert!(
             meta.last.index <= self.applying,
             "snapshot index {} is beyond the last index passed to the state machine ({})",
@@ -179,8 +179,8 @@ impl Leader {
             sending.meta = core.usable_snapshot();
         }
         let Some(meta) = &sending.meta else { return };
-        if !sending.is_asked {
-            sending.is_asked = true;
+        if !sending.is_query_sent {
+            sending.is_query_sent = true;
             record_sent_offset(&mut sending.unanswered, sending.sent);
             let chunk = SnapshotChunk {
                 meta: meta.clone(),
@@ -190,12 +190,12 @@ impl Leader {
             };
             core.send(id, Body::Snapshot(chunk));
         }
-        if !sending.is_known {
+        if !sending.has_replied {
             return;
         }
         let chunk_bytes = core.config.chunk_bytes_max.max(1);
-        let under_way = (sending.sent - sending.acked).div_ceil(chunk_bytes as u64);
-        let is_full = under_way >= core.config.chunk_inflight_max.max(1) as u64;
+        let in_flight = (sending.sent - sending.acked).div_ceil(chunk_bytes as u64);
+        let is_full = in_flight >= core.config.chunk_inflight_max.max(1) as u64;
         if is_full
             || sending.sent >= meta.size_bytes
             || peer.load.is_some()
@@ -247,7 +247,7 @@ impl Leader {
                 if core.snapshot.as_ref() == Some(&meta) {
                     core.snapshot = None;
                 }
-                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
             }
         }
     }
@@ -277,7 +277,7 @@ impl Leader {
         if reply.next_offset > sending.acked && reply.next_offset <= sending.sent {
             sending.acked = reply.next_offset;
         }
-        let is_first = !sending.is_known;
+        let is_first = !sending.has_replied;
         let is_lost = sending.proves_chunk_loss(&reply);
         // After `sent` was rewound, an earlier copy of the next chunk can still arrive. The peer is then ahead of
         // `sent`.
@@ -285,7 +285,7 @@ impl Leader {
         if is_first || is_lost || is_ahead {
             // `sent` is rewound once per lost chunk. The chunks after it are rejected as well, with the same offset.
             sending.rewound = (is_lost && !is_first).then_some(reply.next_offset);
-            sending.is_known = true;
+            sending.has_replied = true;
             sending.acked = reply.next_offset;
             sending.sent = reply.next_offset;
             peer.load = None;
@@ -301,10 +301,10 @@ impl Leader {
                 continue;
             };
             sending.idle += 1;
-            if sending.idle >= sending.patience {
+            if sending.idle >= sending.query_timeout_ticks {
                 sending.schedule_progress_query();
-                if sending.is_known {
-                    sending.patience = (2 * sending.patience).min(patience_max);
+                if sending.has_replied {
+                    sending.query_timeout_ticks = (2 * sending.query_timeout_ticks).min(patience_max);
                 }
             }
         }
@@ -333,7 +333,7 @@ impl Leader {
                 && sending.meta().is_some_and(|meta| meta.last.index < limit)
             {
                 peer.load = None;
-                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
             }
         }
         limit
@@ -350,7 +350,7 @@ fn required_log_start(peer: &Progress, core: &Core) -> Option<Index> {
         ReplicationMode::Snapshot(_) if core.is_bug_injected(Bug::R55) => None,
         ReplicationMode::Snapshot(sending) => match sending.meta() {
             Some(meta) => Some(meta.last.index),
-            None => core.making.map(|making| making.from),
+            None => core.pending_snapshot.map(|making| making.from),
         },
         ReplicationMode::Probe { .. } | ReplicationMode::Replicate => {
             (peer.matched > Index(0)).then_some(peer.matched)

@@ -45,9 +45,9 @@ impl Core {
     /// Declares this node suspect, that is, it may have lost acknowledged entries. It does not count towards a quorum
     /// until a leader has refilled its log. If the node crashes before this state is persisted, the next heartbeat sets
     /// it again.
-    pub(crate) fn raise_suspicion(&mut self) {
+    pub(crate) fn mark_possible_data_loss(&mut self) {
         self.suspicion = Some(self.identity.boot);
-        self.clearing = None;
-        self.draft.raise_suspicion = true;
+        self.clear_suspicion_write = None;
+        self.next_write.raise_suspicion = true;
     }
 }

@@ -18,14 +18,14 @@ pub(crate) struct Transfer {
     /// Tick at which the transfer started.
     started: u64,
     /// Whether `TimeoutNow` was sent to the target and is not known to be lost.
-    is_told: bool,
+    is_timeout_now_sent: bool,
 }
 
 impl Leader {
     /// Starts a requested leadership transfer.
     pub(crate) fn start_transfer(&mut self, core: &mut Core, id: ProposalId, to: Option<NodeId>) {
-        if let Err(refusal) = self.try_transfer(core, to) {
-            core.emit_proposal_outcome(id, Err(refusal));
+        if let Err(rejection) = self.try_transfer(core, to) {
+            core.emit_proposal_outcome(id, Err(rejection));
         }
     }
 
@@ -35,7 +35,7 @@ impl Leader {
             Some(to) => to,
             None => match self.transfer {
                 Some(_) => return Ok(()),
-                None => self.best_target(core).ok_or(Refusal::CannotLead(core.id()))?,
+                None => self.best_transfer_target(core).ok_or(Refusal::CannotLead(core.id()))?,
             },
         };
         match self.transfer {
@@ -52,7 +52,7 @@ impl Leader {
         self.transfer = Some(Transfer {
             to,
             started: core.now,
-            is_told: false,
+            is_timeout_now_sent: false,
         });
         Ok(())
     }
@@ -60,10 +60,10 @@ impl Leader {
     /// Transfers leadership because the disk of this node is nearly full, if another member has enough space.
     pub(crate) fn transfer_on_low_space(&mut self, core: &Core) {
         if self.transfer.is_none() {
-            self.transfer = self.best_target(core).map(|to| Transfer {
+            self.transfer = self.best_transfer_target(core).map(|to| Transfer {
                 to,
                 started: core.now,
-                is_told: false,
+                is_timeout_now_sent: false,
             });
         }
     }
@@ -72,14 +72,14 @@ impl Leader {
     /// election timeout.
     pub(crate) fn transfer_on_removal(&mut self, core: &mut Core) {
         if !core.is_voter()
-            && let Some(to) = self.best_target(core)
+            && let Some(to) = self.best_transfer_target(core)
         {
             core.send(to, Body::TimeoutNow);
         }
     }
 
     /// The best transfer target: the member with the highest match index. Ties go to the lowest ID.
-    pub(crate) fn best_target(&self, core: &Core) -> Option<NodeId> {
+    pub(crate) fn best_transfer_target(&self, core: &Core) -> Option<NodeId> {
         let able = self.peers.iter().filter(|(id, _)| self.can_lead(core, **id));
         able.max_by_key(|(id, peer)| (peer.matched, std::cmp::Reverse(**id)))
             .map(|(id, _)| *id)
@@ -112,7 +112,7 @@ impl Leader {
         if let Some(transfer) = &mut self.transfer
             && transfer.to == from
         {
-            transfer.is_told = false;
+            transfer.is_timeout_now_sent = false;
         }
     }
 
@@ -126,10 +126,10 @@ impl Leader {
         let Some(peer) = self.peers.get(&transfer.to) else {
             return;
         };
-        if peer.matched == core.log.last().index && !transfer.is_told {
+        if peer.matched == core.log.last().index && !transfer.is_timeout_now_sent {
             core.send(transfer.to, Body::TimeoutNow);
             self.transfer = Some(Transfer {
-                is_told: true,
+                is_timeout_now_sent: true,
                 ..transfer
             });
         }

@@ -21,28 +21,28 @@ struct PendingWrite {
 
 /// Tracks the disk writes that were submitted but are not durable yet.
 #[derive(Debug)]
-pub(crate) struct Writes {
+pub(crate) struct WriteTracker {
     /// Token of the next disk write, which has not been submitted yet.
     next: Token,
     /// Newest confirmed token; 0 before the first one.
     confirmed: Token,
     /// Pending writes, oldest first.
-    claims: VecDeque<PendingWrite>,
+    pending: VecDeque<PendingWrite>,
     /// The term and vote most recently submitted to the disk.
-    promise: (Term, Option<NodeId>),
-    promise_token: Token,
+    submitted_vote: (Term, Option<NodeId>),
+    vote_token: Token,
     /// End of the log after the last submitted write. Later entries are part of the write being assembled.
     submitted: Index,
 }
 
-impl Writes {
-    pub(crate) fn new(hard_state: HardState, last: Index) -> Writes {
-        Writes {
+impl WriteTracker {
+    pub(crate) fn new(hard_state: HardState, last: Index) -> WriteTracker {
+        WriteTracker {
             next: Token(1),
             confirmed: Token(0),
-            claims: VecDeque::new(),
-            promise: (hard_state.term, hard_state.vote),
-            promise_token: Token(0),
+            pending: VecDeque::new(),
+            submitted_vote: (hard_state.term, hard_state.vote),
+            vote_token: Token(0),
             submitted: last,
         }
     }
@@ -64,12 +64,12 @@ impl Writes {
 
     /// Returns whether this term and vote were submitted to the disk.
     pub(crate) fn is_vote_submitted(&self, term: Term, vote: Option<NodeId>) -> bool {
-        self.promise == (term, vote)
+        self.submitted_vote == (term, vote)
     }
 
     /// Returns whether this term and vote would survive a crash.
     pub(crate) fn is_vote_durable(&self, term: Term, vote: Option<NodeId>) -> bool {
-        self.is_vote_submitted(term, vote) && self.is_durable(self.promise_token)
+        self.is_vote_submitted(term, vote) && self.is_durable(self.vote_token)
     }
 
     pub(crate) fn last_submitted_index(&self) -> Index {
@@ -81,17 +81,17 @@ impl Writes {
         let token = self.next;
         self.next = Token(token.0 + 1);
         if let Some(promise) = promise {
-            self.promise = promise;
-            self.promise_token = token;
+            self.submitted_vote = promise;
+            self.vote_token = token;
         }
         self.submitted = last;
-        self.claims.push_back(PendingWrite { token, last });
+        self.pending.push_back(PendingWrite { token, last });
         token
     }
 
     /// Records that entries from `from` on are replaced, so pending writes no longer confirm them.
     pub(crate) fn truncate_from(&mut self, from: Index) {
-        for claim in &mut self.claims {
+        for claim in &mut self.pending {
             claim.last = claim.last.min(from.prev());
         }
     }
@@ -106,12 +106,12 @@ impl Writes {
         assert!(token < self.next, "write {token} was confirmed but never issued");
         self.confirmed = self.confirmed.max(token);
         let mut proven = None;
-        while let Some(claim) = self.claims.front() {
+        while let Some(claim) = self.pending.front() {
             if claim.token > token {
                 break;
             }
             proven = proven.max(Some(claim.last));
-            self.claims.pop_front();
+            self.pending.pop_front();
         }
         proven
     }

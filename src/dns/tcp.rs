@@ -28,7 +28,7 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, ta
     let started = clock::now();
     let mut open: Vec<(Arc<AtomicU64>, JoinHandle<()>)> = Vec::new();
     loop {
-        let (stream, asker) = match listener.accept().await {
+        let (stream, requester) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::debug!(%error, "failed to accept DNS connection");
@@ -46,12 +46,12 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, ta
             let _aborted = task.await;
             answerer.counters.evicted.fetch_add(1, Relaxed);
         }
-        let connection = Connection::new(stream, asker.ip(), started, Arc::clone(&answerer));
-        let (heard_us, stopped) = (Arc::clone(&connection.heard_us), tasks.wait_for_signal());
+        let connection = Connection::new(stream, requester.ip(), started, Arc::clone(&answerer));
+        let (heard_us, stopped) = (Arc::clone(&connection.last_query_us), tasks.wait_for_signal());
         let task = tasks.spawn(async move {
             tokio::select! {
                 () = stopped => {}
-                error = connection.serve() => tracing::debug!(%error, %asker, "DNS connection closed"),
+                error = connection.serve() => tracing::debug!(%error, %requester, "DNS connection closed"),
             }
         });
         open.push((heard_us, task));
@@ -61,31 +61,31 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, ta
 /// A DNS connection over TCP. It is counted as open until it is dropped.
 struct Connection {
     stream: TcpStream,
-    asker: IpAddr,
+    client_ip: IpAddr,
     /// Time at which the DNS port was opened.
-    began: Instant,
+    port_opened: Instant,
     /// Time of the last query (or of the start of the connection), in microseconds since the DNS port was opened.
-    heard_us: Arc<AtomicU64>,
-    answerer: Arc<DnsResponder>,
+    last_query_us: Arc<AtomicU64>,
+    responder: Arc<DnsResponder>,
 }
 
 impl Connection {
-    fn new(stream: TcpStream, asker: IpAddr, began: Instant, answerer: Arc<DnsResponder>) -> Connection {
-        answerer.counters.connections.fetch_add(1, Relaxed);
+    fn new(stream: TcpStream, client_ip: IpAddr, port_opened: Instant, responder: Arc<DnsResponder>) -> Connection {
+        responder.counters.connections.fetch_add(1, Relaxed);
         let connection = Connection {
             stream,
-            asker,
-            began,
-            heard_us: Arc::default(),
-            answerer,
+            client_ip,
+            port_opened,
+            last_query_us: Arc::default(),
+            responder,
         };
         connection.record_activity();
         connection
     }
 
     fn record_activity(&self) {
-        let since = clock::now() - self.began;
-        self.heard_us.store(since.as_micros() as u64, Relaxed);
+        let since = clock::now() - self.port_opened;
+        self.last_query_us.store(since.as_micros() as u64, Relaxed);
     }
 
     /// Serves the connection and returns the error that ended it.
@@ -107,7 +107,7 @@ impl Connection {
         let length = usize::from(self.stream.read_u16().await?);
         let mut buffer = [0; QUERY_BYTES_MAX];
         let Some(message) = buffer.get_mut(..length) else {
-            self.answerer.counters.count_tcp(DnsOutcome::Malformed);
+            self.responder.counters.count_tcp(DnsOutcome::Malformed);
             return Err(io::Error::other("the message is too large"));
         };
         self.stream.read_exact(message).await?;
@@ -120,11 +120,11 @@ impl Connection {
     fn build_tcp_response(&self, message: &[u8]) -> io::Result<Vec<u8>> {
         let scratch = &mut ResponseBuffers::default();
         let outcome = self
-            .answerer
-            .build_response(message, self.asker, Transport::Tcp, scratch);
-        self.answerer.counters.count_tcp(outcome);
-        match u16::try_from(scratch.answer().len()) {
-            Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.answer()].concat()),
+            .responder
+            .build_response(message, self.client_ip, Transport::Tcp, scratch);
+        self.responder.counters.count_tcp(outcome);
+        match u16::try_from(scratch.last_response().len()) {
+            Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.last_response()].concat()),
             _ => Err(io::Error::other("dropped the DNS message without a response")),
         }
     }
@@ -132,6 +132,6 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.answerer.counters.connections.fetch_sub(1, Relaxed);
+        self.responder.counters.connections.fetch_sub(1, Relaxed);
     }
 }

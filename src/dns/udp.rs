@@ -41,8 +41,8 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
         };
         let outcome = answerer.build_response(&buffer[..length], asker.ip(), transport, &mut scratch);
         answerer.counters.count_udp(outcome);
-        if !scratch.answer().is_empty()
-            && let Err(error) = socket.send_to(scratch.answer(), asker).await
+        if !scratch.last_response().is_empty()
+            && let Err(error) = socket.send_to(scratch.last_response(), asker).await
         {
             tracing::debug!(%error, %asker, "failed to send DNS response");
         }

@@ -18,24 +18,24 @@ use crate::service::clients::admission::{
 };
 use crate::service::clients::busiest::ClientCounterKey;
 use engine::error::{Error, Result};
-use engine::metrics::Grpc;
+use engine::metrics::GrpcMetrics;
 
 /// Runs a handler once its request is admitted. `is_full` means that the node has no capacity for additional requests.
-pub(super) async fn run(
+pub(super) async fn admit_and_run(
     row: &'static HandlerEntry,
     mut call: Call,
     slot: &ConnectionSlot,
-    tally: ClientCounterKey,
+    counter_key: ClientCounterKey,
     is_full: bool,
 ) -> EncodedResponse {
     let services = Arc::clone(call.services());
     let admission = &services.clients.admission;
-    let lifeline = exempt_request(row.name, call.payload.json());
-    let lifeline = lifeline.filter(|lifeline| admission.try_exempt(slot, *lifeline));
-    let credentials = guard::credentials(&call.payload);
+    let exemption = classify_exempt_request(row.name, call.payload.json());
+    let exemption = exemption.filter(|exemption| admission.try_exempt(slot, *exemption));
+    let credentials = guard::request_credentials(&call.payload);
     let who = services
         .access
-        .token_identity(credentials.token, guard::address(&call))
+        .token_identity(credentials.token, guard::remote_ip(&call))
         .await;
     let arrival = PendingRequest {
         request: Request {
@@ -48,12 +48,12 @@ pub(super) async fn run(
             is_administrator: services.access.is_administrator(&who),
             is_write: is_write(row.name),
         },
-        lifeline,
+        exemption,
         bytes: call.payload.json().len(),
-        tally,
+        counter_key,
     };
-    let turn: Result<AdmissionPermit<'_>> = if is_full && lifeline.is_none() {
-        call.gateway.metrics.overrun.fetch_add(1, Relaxed);
+    let turn: Result<AdmissionPermit<'_>> = if is_full && exemption.is_none() {
+        call.gateway.metrics.rejected_requests.fetch_add(1, Relaxed);
         Err(Error::Overloaded(TOO_MANY_REQUESTS_MESSAGE.to_owned()))
     } else {
         let _waiting = AdmissionWaitGuard::begin(&call.gateway.metrics);
@@ -61,14 +61,14 @@ pub(super) async fn run(
     };
     call.admitted = turn
         .as_ref()
-        .map(|turn| turn.waited)
+        .map(|turn| turn.queue_time)
         .map_err(|error| error.clone().into());
     let mut turn = turn.ok();
-    let mut answer = pin!(dispatch::handle(row, call));
+    let mut response = pin!(dispatch::handle(row, call));
     poll_fn(|cx| -> Poll<EncodedResponse> {
-        let polled = answer.as_mut().poll(cx);
+        let polled = response.as_mut().poll(cx);
         // This request has started, so its permit is released for the next queued request.
-        turn.take_if(|turn| !turn.lasts);
+        turn.take_if(|turn| !turn.is_held_until_done);
         polled
     })
     .await
@@ -79,13 +79,13 @@ pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str = "too many concurrent requests
 
 /// The client that a request is accounted to.
 pub(super) fn admission_client(call: &Call) -> Client {
-    let address = guard::address(call);
+    let address = guard::remote_ip(call);
     let mut proxies = call.services().node.trusted.proxies.iter();
     Client {
         address,
         connection: proxies
             .any(|proxy| proxy.contains(address))
-            .then_some(call.client.line.id),
+            .then_some(call.client.connection.id),
     }
 }
 
@@ -107,7 +107,7 @@ pub(super) fn is_write(name: &str) -> bool {
     )
 }
 
-fn exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
+fn classify_exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
     #[derive(Deserialize)]
     struct Operation<'a> {
         #[serde(rename = "type")]
@@ -123,15 +123,15 @@ fn exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
         "LockOperationRequest" => matches!(operation()?.of_lock?, "RELEASE" | "RENEW" | "CANCEL_WAIT"),
         _ => false,
     };
-    is_upkeep.then_some(ExemptRequest::Upkeep)
+    is_upkeep.then_some(ExemptRequest::Lifecycle)
 }
 
 /// Excludes a request from the in-flight count while it waits. Otherwise waiting requests would sustain the pressure
 /// that blocks them.
-struct AdmissionWaitGuard<'a>(&'a Grpc);
+struct AdmissionWaitGuard<'a>(&'a GrpcMetrics);
 
 impl<'a> AdmissionWaitGuard<'a> {
-    fn begin(metrics: &'a Grpc) -> AdmissionWaitGuard<'a> {
+    fn begin(metrics: &'a GrpcMetrics) -> AdmissionWaitGuard<'a> {
         metrics.in_flight.fetch_sub(1, Relaxed);
         AdmissionWaitGuard(metrics)
     }
@@ -154,25 +154,25 @@ mod tests {
             (
                 "InstanceRequest",
                 r#"{"type":"deregisterInstance"}"#,
-                Some(ExemptRequest::Upkeep),
+                Some(ExemptRequest::Lifecycle),
             ),
             ("InstanceRequest", r#"{"type":"registerInstance"}"#, None),
             (
                 "LockOperationRequest",
                 r#"{"lockOperationEnum":"RELEASE"}"#,
-                Some(ExemptRequest::Upkeep),
+                Some(ExemptRequest::Lifecycle),
             ),
             ("LockOperationRequest", r#"{"lockOperationEnum":"ACQUIRE"}"#, None),
             ("ConfigPublishRequest", r#"{"type":"deregisterInstance"}"#, None),
         ] {
-            assert_eq!(exempt_request(name, json.as_bytes()), expected, "{name} {json}");
+            assert_eq!(classify_exempt_request(name, json.as_bytes()), expected, "{name} {json}");
         }
     }
 
     /// Every new request type must be listed here or among the writes.
     #[test]
     fn every_request_type_is_classified_as_read_or_write() {
-        for row in crate::grpc::handlers::rows() {
+        for row in crate::grpc::handlers::handler_entries() {
             let reads = ["Query", "List", "Subscribe", "Watch", "HealthCheck"];
             assert_ne!(
                 is_write(row.name),

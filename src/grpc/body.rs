@@ -36,11 +36,11 @@ const BUDGET_UNIT_BYTES: usize = 1 << 10;
 
 /// Memory budget for the messages being read in this process.
 #[derive(Clone, Debug)]
-pub(super) struct Budget(Arc<Semaphore>);
+pub(super) struct MemoryBudget(Arc<Semaphore>);
 
-impl Budget {
-    pub(super) fn new(bytes: usize) -> Budget {
-        Budget(Arc::new(Semaphore::new(bytes / BUDGET_UNIT_BYTES)))
+impl MemoryBudget {
+    pub(super) fn new(bytes: usize) -> MemoryBudget {
+        MemoryBudget(Arc::new(Semaphore::new(bytes / BUDGET_UNIT_BYTES)))
     }
 
     /// Reserves this number of bytes if they are available.
@@ -53,16 +53,16 @@ impl Budget {
 /// The memory reserved for a message, in the budgets of its connection and of the process.
 #[derive(Debug)]
 pub(super) struct BodyReservation {
-    budgets: [Budget; 2],
-    taken: [Option<OwnedSemaphorePermit>; 2],
+    budgets: [MemoryBudget; 2],
+    permits: [Option<OwnedSemaphorePermit>; 2],
     bytes: usize,
 }
 
 impl BodyReservation {
-    pub(super) fn new(connection: &Budget, process: &Budget) -> BodyReservation {
+    pub(super) fn new(connection: &MemoryBudget, process: &MemoryBudget) -> BodyReservation {
         BodyReservation {
             budgets: [connection.clone(), process.clone()],
-            taken: [None, None],
+            permits: [None, None],
             bytes: 0,
         }
     }
@@ -73,8 +73,8 @@ impl BodyReservation {
             return Ok(());
         }
         let step = (bytes - self.bytes).max(RESERVATION_STEP_BYTES);
-        for (budget, taken) in self.budgets.iter().zip(&mut self.taken) {
-            let more = budget.try_reserve(step).ok_or(BodyError::NoRoom)?;
+        for (budget, taken) in self.budgets.iter().zip(&mut self.permits) {
+            let more = budget.try_reserve(step).ok_or(BodyError::BudgetExhausted)?;
             match taken {
                 Some(taken) => taken.merge(more),
                 None => *taken = Some(more),
@@ -112,10 +112,10 @@ impl Encoding {
 pub(super) enum BodyError {
     /// The client has closed or reset the stream, or the connection was lost.
     #[error("the stream was interrupted")]
-    Gone,
+    Disconnected,
     /// The message did not arrive in time.
     #[error("the message was not fully received within {} s", BODY_TIMEOUT.as_secs())]
-    Late,
+    TimedOut,
     /// The bytes are not a gRPC message, or it is too long.
     #[error(transparent)]
     Frame(#[from] FrameError),
@@ -127,21 +127,21 @@ pub(super) enum BodyError {
     Compressed(usize),
     /// The memory budget is used up.
     #[error("too many concurrent large requests")]
-    NoRoom,
+    BudgetExhausted,
 }
 
 impl BodyError {
     /// The corresponding gRPC status.
     pub(super) fn status(&self) -> GrpcStatus {
         let (code, message) = match self {
-            BodyError::Gone => ("1", "cancelled"),
-            BodyError::Late => ("4", "timed out receiving the request"),
+            BodyError::Disconnected => ("1", "cancelled"),
+            BodyError::TimedOut => ("4", "timed out receiving the request"),
             BodyError::Frame(FrameError::TooLong { .. }) | BodyError::Compressed(_) => {
                 ("8", "the message is corrupt or larger than 10485760 bytes")
             }
             BodyError::Frame(FrameError::Flag(_)) => ("13", "not a gRPC message"),
             BodyError::Encoding => ("12", "only gzip compression is supported"),
-            BodyError::NoRoom => ("8", "too many concurrent large requests"),
+            BodyError::BudgetExhausted => ("8", "too many concurrent large requests"),
         };
         GrpcStatus { code, message }
     }
@@ -151,7 +151,7 @@ impl BodyError {
 #[derive(Debug)]
 pub(super) struct Body {
     pub(super) bytes: Bytes,
-    _room: BodyReservation,
+    _reservation: BodyReservation,
 }
 
 /// Reads the message of a unary request.
@@ -181,7 +181,7 @@ pub(super) async fn read_unary_message(
         if is_compressed {
             room.grow_to(read.saturating_add(bytes.len()))?;
         }
-        return Ok(Body { bytes, _room: room });
+        return Ok(Body { bytes, _reservation: room });
     }
 }
 
@@ -194,13 +194,13 @@ async fn next_chunk(body: &mut RecvStream, deadline: &mut Option<Instant>) -> Re
         Poll::Pending => {
             let deadline = *deadline.get_or_insert_with(|| clock::now() + BODY_TIMEOUT);
             let next = timeout_at(deadline, poll_fn(|cx| body.poll_data(cx)));
-            next.await.map_err(|_| BodyError::Late)?
+            next.await.map_err(|_| BodyError::TimedOut)?
         }
     };
-    let chunk = chunk.ok_or(BodyError::Gone)?.map_err(|_| BodyError::Gone)?;
+    let chunk = chunk.ok_or(BodyError::Disconnected)?.map_err(|_| BodyError::Disconnected)?;
     body.flow_control()
         .release_capacity(chunk.len())
-        .map_err(|_| BodyError::Gone)?;
+        .map_err(|_| BodyError::Disconnected)?;
     Ok(chunk)
 }
 
@@ -269,7 +269,7 @@ mod tests {
 
     #[test]
     fn connection_cannot_exceed_its_budget() {
-        let (connection, process) = (Budget::new(64 << 10), Budget::new(1 << 20));
+        let (connection, process) = (MemoryBudget::new(64 << 10), MemoryBudget::new(1 << 20));
         let mut room = BodyReservation::new(&connection, &process);
         room.grow_to(1).unwrap();
         room.grow_to(40 << 10).unwrap();
@@ -279,7 +279,7 @@ mod tests {
                 .is_err()
         );
         assert!(connection.try_reserve(25 << 10).is_none());
-        let other = Budget::new(64 << 10);
+        let other = MemoryBudget::new(64 << 10);
         BodyReservation::new(&other, &process).grow_to(60 << 10).unwrap();
         drop(room);
         assert!(connection.try_reserve(64 << 10).is_some() && process.try_reserve(1 << 20).is_some());
@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn dropped_reservation_returns_to_budget() {
-        let budget = Budget::new(10 << 10);
+        let budget = MemoryBudget::new(10 << 10);
         let taken = budget.try_reserve(9 << 10).unwrap();
         assert!(budget.try_reserve(2 << 10).is_none());
         drop(taken);

@@ -39,13 +39,13 @@ impl Client {
             })
         });
         let asked = asked.collect();
-        let answer = self.send_request(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
+        let response = self.send_request(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
             request_id: Some(id),
             metrics_keys: asked,
             ..ClientConfigMetricRequest::default()
         });
         // A client that does not respond or does not support the request is omitted.
-        answer.await.ok().map(Vec::from)
+        response.await.ok().map(Vec::from)
     }
 }
 
@@ -58,7 +58,7 @@ pub(super) async fn config_metrics(
     metered.retain(|client| client.is_config_client_at(&asked.ip));
     metered.truncate(CLIENTS_MAX);
     let asked = Arc::new(asked.clone());
-    let answers: Vec<_> = metered
+    let responses: Vec<_> = metered
         .into_iter()
         .map(|client| {
             let asked = Arc::clone(&asked);
@@ -68,7 +68,7 @@ pub(super) async fn config_metrics(
         })
         .collect();
     let (mut all, mut bytes) = (BTreeMap::new(), 0);
-    for answer in answers {
+    for answer in responses {
         let Some(answer) = answer.await.ok().flatten() else {
             continue;
         };

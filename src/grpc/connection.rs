@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::message_queue::MessageQueue;
-use super::push::Pushes;
+use super::push::PushTracker;
 use crate::service::access::connection_credentials::ConnectionCredentials;
 use domain::config::ClientLabels;
 use engine::listener::ConnectionHandle;
-use engine::metrics::Grpc;
+use engine::metrics::GrpcMetrics;
 use engine::shutdown::Shutdown;
 
 /// A registered client, that is, one that has sent its `ConnectionSetupRequest` on the stream of its connection.
@@ -28,18 +28,18 @@ pub struct Client {
     pub setup: ClientSetup,
     /// Registration time, as Unix time in milliseconds.
     pub registered_ms: i64,
-    pub(super) line: Arc<ConnectionHandle>,
+    pub(super) connection: Arc<ConnectionHandle>,
     /// Time of the last message, as [`ConnectionHandle::age_ms`].
-    heard_ms: AtomicU64,
-    pub(super) pushes: Pushes,
+    last_message_ms: AtomicU64,
+    pub(super) pushes: PushTracker,
     /// The credentials that the client has presented. They determine which pushes it may receive.
-    pub(super) logins: ConnectionCredentials,
+    pub(super) credentials: ConnectionCredentials,
     /// True if pushes are withheld from the client until it has permission for them.
-    pub(super) lacks_rights: AtomicBool,
+    pub(super) has_withheld_pushes: AtomicBool,
     /// True once this node, because it is lagging, has asked the client to reconnect to another node.
     pub(super) is_evacuated: AtomicBool,
     /// True if the client is in [`Connections::to_review`].
-    is_to_be_reviewed: AtomicBool,
+    needs_review: AtomicBool,
     extensions: Mutex<Option<Extensions>>,
 }
 
@@ -86,23 +86,23 @@ type Extensions = Vec<(TypeId, Arc<dyn Any + Send + Sync>)>;
 impl Client {
     pub(super) fn new(
         id: Arc<str>,
-        line: Arc<ConnectionHandle>,
+        connection: Arc<ConnectionHandle>,
         setup: ClientSetup,
         queue: Arc<MessageQueue>,
-        metrics: Arc<Grpc>,
+        metrics: Arc<GrpcMetrics>,
     ) -> Client {
         Client {
             id,
-            remote: line.remote,
+            remote: connection.remote,
             setup,
             registered_ms: engine::clock::wall_ms(),
-            heard_ms: AtomicU64::new(line.age_ms()),
-            line,
-            pushes: Pushes::new(queue, metrics),
-            logins: ConnectionCredentials::default(),
-            lacks_rights: AtomicBool::new(false),
+            last_message_ms: AtomicU64::new(connection.age_ms()),
+            connection,
+            pushes: PushTracker::new(queue, metrics),
+            credentials: ConnectionCredentials::default(),
+            has_withheld_pushes: AtomicBool::new(false),
             is_evacuated: AtomicBool::new(false),
-            is_to_be_reviewed: AtomicBool::new(false),
+            needs_review: AtomicBool::new(false),
             extensions: Mutex::new(Some(Extensions::new())),
         }
     }
@@ -120,9 +120,9 @@ impl Client {
         if let Some((_, kept)) = kept {
             return Arc::clone(kept).downcast().ok();
         }
-        let made = Arc::new(init());
-        extensions.push((kind, made.clone()));
-        Some(made)
+        let created = Arc::new(init());
+        extensions.push((kind, created.clone()));
+        Some(created)
     }
 
     /// Like [`Client::extension`], without creating it.
@@ -140,21 +140,21 @@ impl Client {
 
     /// Closes the connection. The state kept for the client is dropped soon after.
     pub fn close(&self) {
-        self.line.disconnect();
+        self.connection.disconnect();
     }
 
     /// Milliseconds since the last message of the client.
     pub fn idle_ms(&self) -> u64 {
-        self.line.age_ms().saturating_sub(self.last_message_ms())
+        self.connection.age_ms().saturating_sub(self.last_message_ms())
     }
 
     /// Time of the last message, as [`ConnectionHandle::age_ms`].
     pub(super) fn last_message_ms(&self) -> u64 {
-        self.heard_ms.load(Ordering::Relaxed)
+        self.last_message_ms.load(Ordering::Relaxed)
     }
 
     pub(super) fn record_message(&self) {
-        self.heard_ms.store(self.line.age_ms(), Ordering::Relaxed);
+        self.last_message_ms.store(self.connection.age_ms(), Ordering::Relaxed);
     }
 
     /// Drops all state kept for the client. Returns false if it was already dropped.
@@ -178,13 +178,13 @@ pub struct Connections {
     /// Clients whose permissions must be rechecked, because pushes were withheld from them and they have presented new
     /// credentials.
     to_review: Mutex<Vec<Arc<Client>>>,
-    metrics: Arc<Grpc>,
+    metrics: Arc<GrpcMetrics>,
     /// Triggered when clients are to be disconnected.
     stopping: Shutdown,
 }
 
 impl Connections {
-    pub(super) fn new(metrics: Arc<Grpc>, stopping: Shutdown) -> Connections {
+    pub(super) fn new(metrics: Arc<GrpcMetrics>, stopping: Shutdown) -> Connections {
         Connections {
             clients: Mutex::default(),
             to_review: Mutex::default(),
@@ -205,8 +205,8 @@ impl Connections {
 
     /// Records that the client has presented credentials that are new on its connection.
     pub(super) fn on_new_credentials(&self, client: &Arc<Client>) {
-        let lacks = client.lacks_rights.load(Ordering::Acquire);
-        if lacks && !client.is_to_be_reviewed.swap(true, Ordering::AcqRel) {
+        let lacks = client.has_withheld_pushes.load(Ordering::Acquire);
+        if lacks && !client.needs_review.swap(true, Ordering::AcqRel) {
             self.pending_permission_checks().push(Arc::clone(client));
         }
     }
@@ -214,7 +214,7 @@ impl Connections {
     /// Records that a request caused pushes to be withheld from the client. Its permissions are rechecked, since they
     /// may have changed in the meantime.
     pub(super) fn record_withheld_pushes(&self, client: &Arc<Client>) {
-        client.lacks_rights.store(true, Ordering::Release);
+        client.has_withheld_pushes.store(true, Ordering::Release);
         self.on_new_credentials(client);
     }
 
@@ -222,7 +222,7 @@ impl Connections {
     pub(super) fn take_pending_permission_checks(&self) -> Vec<Arc<Client>> {
         let clients = std::mem::take(&mut *self.pending_permission_checks());
         for client in &clients {
-            client.is_to_be_reviewed.store(false, Ordering::Release);
+            client.needs_review.store(false, Ordering::Release);
         }
         clients
     }
@@ -249,7 +249,7 @@ impl Connections {
         self.len() == 0
     }
 
-    pub(super) fn metrics(&self) -> &Arc<Grpc> {
+    pub(super) fn metrics(&self) -> &Arc<GrpcMetrics> {
         &self.metrics
     }
 
@@ -260,13 +260,13 @@ impl Connections {
     pub(super) fn add(&self, client: Arc<Client>) {
         self.metrics.setups.fetch_add(1, Ordering::Relaxed);
         self.metrics.registered.fetch_add(1, Ordering::Relaxed);
-        let before = self.lock().insert(client.line.id, client);
+        let before = self.lock().insert(client.connection.id, client);
         assert!(before.is_none(), "a connection has at most one active stream");
     }
 
     /// Unregisters a client. All state kept for it is dropped before this returns.
     pub(super) fn remove(&self, client: &Client) {
-        let removed = self.lock().remove(&client.line.id);
+        let removed = self.lock().remove(&client.connection.id);
         if removed.is_some() {
             self.metrics.registered.fetch_sub(1, Ordering::Relaxed);
         }

@@ -51,9 +51,9 @@ pub struct Call {
     pub payload: Payload,
     pub(super) gateway: Arc<Gateway>,
     /// Whether the response may be compressed.
-    pub(super) takes_gzip: bool,
+    pub(super) accepts_gzip: bool,
     /// The user determined by the access check.
-    pub(super) who: OnceLock<Identity>,
+    pub(super) identity: OnceLock<Identity>,
     /// See [`Caller::authorization`].
     pub(super) authorization: OnceLock<Authorization>,
     /// How long the request waited for admission, or why it must not be executed.
@@ -79,10 +79,10 @@ impl Call {
     /// The caller, in the form used by the service layer.
     pub fn caller(&self) -> Caller {
         Caller {
-            who: self.who.get().cloned().unwrap_or_default(),
-            address: Some(super::guard::address(self)),
+            identity: self.identity.get().cloned().unwrap_or_default(),
+            address: Some(super::guard::remote_ip(self)),
             ip: self.client.setup.client_ip.to_string(),
-            waited: *self.admitted.as_ref().unwrap_or(&Duration::ZERO),
+            queue_time: *self.admitted.as_ref().unwrap_or(&Duration::ZERO),
             authorization: self.authorization.get().cloned(),
             ..Caller::default()
         }
@@ -108,12 +108,12 @@ impl Call {
     pub fn caller_recording_denials(&self) -> Caller {
         let mut caller = self.caller();
         // The access check has already recorded clients without credentials.
-        let is_recorded = caller.who != Identity::Nobody
+        let is_recorded = caller.identity != Identity::Anonymous
             && self
                 .gateway
                 .access()
                 .is_some_and(|access| access.is_recording_unauthorized_requests());
-        caller.asked = is_recorded.then(|| {
+        caller.request_info = is_recorded.then(|| {
             Arc::new(RequestInfo {
                 client: self.client.setup.version.to_string(),
                 application: self.client.setup.app_name.to_string(),
@@ -137,10 +137,10 @@ impl Call {
         let Some(access) = access else {
             return Ok(VisibilityFilter::everything());
         };
-        let nobody = Identity::Nobody;
-        let who = self.who.get().unwrap_or(&nobody);
+        let nobody = Identity::Anonymous;
+        let who = self.identity.get().unwrap_or(&nobody);
         let visible = access.visibility_filter(who, kind, Some(namespace.as_str()));
-        visible.map_err(super::guard::denied_failure)
+        visible.map_err(super::guard::access_denied_failure)
     }
 
     /// The permissions that determine which pushes the client may receive on its connection.
@@ -151,7 +151,7 @@ impl Call {
     /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if no compression
     /// was needed.
     pub(super) async fn compress(&self, json: &SharedJson) -> bool {
-        let is_needed = self.takes_gzip && json.needs_compression();
+        let is_needed = self.accepts_gzip && json.needs_compression();
         if is_needed {
             // Boxed to keep the future small, because few responses are compressed.
             Box::pin(json.compress()).await;
@@ -162,17 +162,17 @@ impl Call {
     /// A successful response with one additional field, whose JSON is already encoded.
     pub(super) fn response_with_field(
         &self,
-        answer: &impl Message,
+        response: &impl Message,
         name: &str,
         json: &SharedJson,
     ) -> EncodedResponse {
-        EncodedResponse::from_frame(Frame::with_json_field(answer, name, json, self.takes_gzip))
+        EncodedResponse::from_frame(Frame::with_json_field(response, name, json, self.accepts_gzip))
     }
 
     /// Stores the user determined by the access check.
     pub(super) fn set_identity(&self, who: Identity, authorization: Option<Authorization>) {
         // Each request is checked only once, so the identity is never overwritten.
-        let _first = self.who.set(who);
+        let _first = self.identity.set(who);
         let _first = authorization.map(|authorization| self.authorization.set(authorization));
     }
 
@@ -189,14 +189,14 @@ impl Call {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// Sent in the response type of the request, with `resultCode` 500. The client treats it as a regular response.
-    Answer {
+    Response {
         /// Sent as `errorCode`.
         code: i32,
         /// Error message for the client.
         message: String,
     },
     /// For config requests, sent as an `ErrorResponse` with the code in `resultCode`. Clients throw an exception,
-    /// retry, and then switch to another node. Other requests are treated as with [`Failure::Answer`], unless the
+    /// retry, and then switch to another node. Other requests are treated as with [`Failure::Response`], unless the
     /// client is not registered: a naming client that switches nodes removes and re-registers its instances, which
     /// would not solve the problem.
     Exception {
@@ -210,7 +210,7 @@ pub enum Failure {
 impl Failure {
     /// An invalid parameter.
     pub fn invalid_parameter(message: impl Into<String>) -> Failure {
-        Failure::Answer {
+        Failure::Response {
             code: code::BAD_PARAMETER,
             message: message.into(),
         }
@@ -234,7 +234,7 @@ impl Failure {
 
     /// Whether the same request may succeed later.
     pub(super) fn is_temporary(&self) -> bool {
-        let (Failure::Answer { code, .. } | Failure::Exception { code, .. }) = self;
+        let (Failure::Response { code, .. } | Failure::Exception { code, .. }) = self;
         [code::STARTING, code::OVER_THRESHOLD].contains(code)
     }
 
@@ -249,7 +249,7 @@ impl Failure {
             {
                 Err(ErrorResponse::with_code(code, message))
             }
-            Failure::Answer { code, message } | Failure::Exception { code, message } => {
+            Failure::Response { code, message } | Failure::Exception { code, message } => {
                 Ok(R::failure(code, message))
             }
         }
@@ -258,7 +258,7 @@ impl Failure {
     /// Encodes the failure as the response to a request whose response type is `R`.
     fn render<'a, R: Response<'a>>(self, request_id: Option<Text<'a>>) -> Bytes {
         match self.into_response::<R>() {
-            Ok(answer) => nacos::frame(&answer.with_request_id(request_id)),
+            Ok(response) => nacos::frame(&response.with_request_id(request_id)),
             Err(error) => nacos::frame(&error.with_request_id(request_id)),
         }
     }
@@ -266,11 +266,11 @@ impl Failure {
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
-        let reply = api_code::grpc(&error);
+        let reply = api_code::to_grpc_error(&error);
         let (code, message) = (reply.code, reply.message);
         match reply.throws {
             true => Failure::Exception { code, message },
-            false => Failure::Answer { code, message },
+            false => Failure::Response { code, message },
         }
     }
 }
@@ -293,8 +293,8 @@ impl EncodedResponse {
         request_id: Option<Text<'a>>,
     ) -> EncodedResponse {
         match result {
-            Ok(answer) => {
-                EncodedResponse::from_frame(nacos::frame(&answer.with_request_id(request_id)).into())
+            Ok(response) => {
+                EncodedResponse::from_frame(nacos::frame(&response.with_request_id(request_id)).into())
             }
             Err(failure) => {
                 let is_temporary = failure.is_temporary();
@@ -339,25 +339,25 @@ impl EncodedResponse {
 /// All request types that have a handler.
 #[derive(Debug)]
 pub(super) struct HandlerTable {
-    rows: Vec<&'static HandlerEntry>,
+    entries: Vec<&'static HandlerEntry>,
     by_name: HashMap<&'static str, usize>,
 }
 
 impl HandlerTable {
-    pub(super) fn new(rows: impl Iterator<Item = &'static HandlerEntry>) -> HandlerTable {
-        let rows: Vec<_> = rows.collect();
-        let by_name: HashMap<_, _> = rows.iter().enumerate().map(|(at, row)| (row.name, at)).collect();
+    pub(super) fn new(entries: impl Iterator<Item = &'static HandlerEntry>) -> HandlerTable {
+        let entries: Vec<_> = entries.collect();
+        let by_name: HashMap<_, _> = entries.iter().enumerate().map(|(at, row)| (row.name, at)).collect();
         assert!(
-            by_name.len() == rows.len(),
+            by_name.len() == entries.len(),
             "each request type has exactly one handler"
         );
-        HandlerTable { rows, by_name }
+        HandlerTable { entries, by_name }
     }
 
     /// Finds a handler entry by request type name, and returns it with its index.
     pub(super) fn find(&self, name: &str) -> Option<(usize, &'static HandlerEntry)> {
         let at = *self.by_name.get(name)?;
-        Some((at, self.rows.get(at)?))
+        Some((at, self.entries.get(at)?))
     }
 }
 
@@ -374,22 +374,22 @@ pub(super) async fn run(
         from: call.client.remote.ip().to_canonical(),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
-        asked: ("gRPC", row.name),
+        operation: ("gRPC", row.name),
         is_write: admission::is_write(row.name),
     };
     let (tally, client) = (
-        clients.busiest.count(&counted, clock::now()),
+        clients.request_stats.record_request(&counted, clock::now()),
         admission::admission_client(&call),
     );
-    let answer = match is_full || clients.admission.is_needed() || slot.is_busy() {
+    let response = match is_full || clients.admission.is_throttling_active() || slot.has_queued_requests() {
         // Boxed to keep the future small, because few requests go through admission control.
-        true => Box::pin(admission::run(row, call, slot, tally, is_full)).await,
+        true => Box::pin(admission::admit_and_run(row, call, slot, tally, is_full)).await,
         false => handle(row, call).await,
     };
     clients
         .admission
-        .charge(client, tally, answer.frame.len() / RESPONSE_BYTES_PER_COST_UNIT);
-    answer
+        .charge(client, tally, response.frame.len() / RESPONSE_BYTES_PER_COST_UNIT);
+    response
 }
 
 /// Runs a handler. If it panics, the client receives an error response.
@@ -418,7 +418,7 @@ impl Future for CatchPanic {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match catch_unwind(AssertUnwindSafe(|| self.0.as_mut().poll(cx))) {
             Ok(Poll::Pending) => Poll::Pending,
-            Ok(Poll::Ready(answer)) => Poll::Ready(Ok(answer)),
+            Ok(Poll::Ready(response)) => Poll::Ready(Ok(response)),
             Err(panic) => Poll::Ready(Err(panic)),
         }
     }

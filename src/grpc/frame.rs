@@ -29,17 +29,17 @@ impl Frame {
         takes_gzip: bool,
     ) -> Frame {
         let Some(large) = json.shared_prefix() else {
-            return match json.rest().len() {
-                ..COPY_THRESHOLD_BYTES => nacos::frame_with_rendered_field(message, name, json.rest()).into(),
+            return match json.suffix().len() {
+                ..COPY_THRESHOLD_BYTES => nacos::frame_with_rendered_field(message, name, json.suffix()).into(),
                 _ => Frame(nacos::frame_parts_with_shared_json(
                     message,
                     name,
-                    json.rest().clone(),
+                    json.suffix().clone(),
                 )),
             };
         };
         let (head, brace) = nacos::frame_head_and_tail(message, name, json.size_bytes());
-        let tail = [&json.rest()[..], &brace].concat();
+        let tail = [&json.suffix()[..], &brace].concat();
         let compressed = takes_gzip.then(|| json.gzip_frame(&head, &tail)).flatten();
         Frame(compressed.unwrap_or_else(|| [head, large.clone(), tail.into()]))
     }

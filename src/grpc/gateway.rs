@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use http::HeaderMap;
 use tracing::warn;
 
-use super::body::{BODIES_BYTES_MAX, Budget};
+use super::body::{BODIES_BYTES_MAX, MemoryBudget};
 use super::connection::{Client, Connections};
 use super::dispatch::HandlerTable;
 use super::handlers;
@@ -21,7 +21,7 @@ use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::listener::ConnectionHandle;
 use engine::listener::{ConnectionHandler, Handler};
-use engine::metrics::Grpc;
+use engine::metrics::GrpcMetrics;
 use engine::shutdown::Shutdown;
 
 /// Serves SDKs. Contains the state shared by all client connections.
@@ -31,15 +31,15 @@ pub struct Gateway {
     pub(super) connections: Arc<Connections>,
     pub(super) table: HandlerTable,
     pub(super) readiness: Arc<Readiness>,
-    pub(super) metrics: Arc<Grpc>,
+    pub(super) metrics: Arc<GrpcMetrics>,
     /// Memory budget for request bodies that are being read.
-    pub(super) bodies: Budget,
+    pub(super) body_budget: MemoryBudget,
     /// Triggered when clients are to be disconnected.
     pub(super) stopping: Shutdown,
     /// Whether large messages are compressed for clients that accept compression.
     compresses: bool,
     /// Addresses whose malformed requests were logged recently.
-    nonsense: FailureLogLimiter<IpAddr>,
+    error_log_limiter: FailureLogLimiter<IpAddr>,
 }
 
 impl fmt::Debug for Gateway {
@@ -49,8 +49,8 @@ impl fmt::Debug for Gateway {
 }
 
 /// Counters of the gRPC port, with one for each type of request that has a handler.
-pub fn counters() -> Grpc {
-    Grpc::new(handlers::rows().map(|row| row.name))
+pub fn counters() -> GrpcMetrics {
+    GrpcMetrics::new(handlers::handler_entries().map(|row| row.name))
 }
 
 impl Gateway {
@@ -58,7 +58,7 @@ impl Gateway {
     /// for clients that accept compression.
     pub fn new(services: Arc<Services>, compresses: bool, stopping: Shutdown) -> Arc<Gateway> {
         let metrics = services.operation.metrics.grpc.clone();
-        let table = HandlerTable::new(handlers::rows());
+        let table = HandlerTable::new(handlers::handler_entries());
         let gateway = Gateway::from_parts(Some(services.clone()), table, metrics, compresses, stopping);
         services.clients.set_adapter(gateway.connections.clone());
         gateway
@@ -67,7 +67,7 @@ impl Gateway {
     pub(super) fn from_parts(
         services: Option<Arc<Services>>,
         table: HandlerTable,
-        metrics: Arc<Grpc>,
+        metrics: Arc<GrpcMetrics>,
         compresses: bool,
         stopping: Shutdown,
     ) -> Arc<Gateway> {
@@ -79,28 +79,28 @@ impl Gateway {
                 .map(|services| Arc::clone(&services.cluster.readiness))
                 .unwrap_or_default(),
             metrics,
-            bodies: Budget::new(BODIES_BYTES_MAX),
+            body_budget: MemoryBudget::new(BODIES_BYTES_MAX),
             stopping,
             compresses,
-            nonsense: FailureLogLimiter::new(),
+            error_log_limiter: FailureLogLimiter::new(),
             services,
         });
         let watched = gateway.clone();
         gateway
             .stopping
-            .spawn_while_running(super::liveness::watch(watched));
+            .spawn_until_shutdown(super::liveness::monitor_clients(watched));
         let watched = gateway.clone();
         gateway
             .stopping
-            .spawn_while_running(super::permissions::watch(watched));
+            .spawn_until_shutdown(super::permissions::monitor_permissions(watched));
         gateway
             .stopping
-            .spawn_while_running(super::evacuation::run(gateway.clone()));
+            .spawn_until_shutdown(super::evacuation::run(gateway.clone()));
         if gateway.services.is_some() {
             let waited_for = gateway.clone();
             gateway
                 .stopping
-                .spawn_while_running(handlers::notify_locks(waited_for));
+                .spawn_until_shutdown(handlers::notify_locks(waited_for));
         }
         gateway
     }
@@ -152,15 +152,15 @@ impl Gateway {
     }
 
     /// Counts a malformed request, and logs it once a minute for each address.
-    pub(super) fn record_malformed_request(&self, remote: SocketAddr, why: &dyn fmt::Display) {
+    pub(super) fn record_malformed_request(&self, remote: SocketAddr, reason: &dyn fmt::Display) {
         self.metrics.malformed.fetch_add(1, Relaxed);
-        self.log_client_error(remote, "sent a malformed message", why);
+        self.log_client_error(remote, "sent a malformed message", reason);
     }
 
     /// Logs a client error, at most once a minute per address.
-    pub(super) fn log_client_error(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
-        if let Some(silent) = self.nonsense.record(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "client {what}: {why}");
+    pub(super) fn log_client_error(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
+        if let Some(silent) = self.error_log_limiter.record(remote.ip(), clock::now()) {
+            warn!(%remote, silent, "client {what}: {reason}");
         }
     }
 }

@@ -77,18 +77,18 @@ async fn identify_and_check<R: RequiresPermissions>(
 ) -> Result<(Identity, bool), Failure> {
     let is_observed = access.is_recording_unauthorized_requests();
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
-        return Ok((Identity::Nobody, false));
+        return Ok((Identity::Anonymous, false));
     }
-    let credentials = credentials(&call.payload);
+    let credentials = request_credentials(&call.payload);
     if R::IS_AUTH_EXEMPT {
         if credentials.token.is_some() {
             // The request is served even if authentication fails. Valid credentials apply to the client's
             // subscriptions.
             let _ = identify(call, access, &credentials).await;
         } else {
-            bugs::inject_credential_loss(&call.client.logins);
+            bugs::inject_credential_loss(&call.client.credentials);
         }
-        return Ok((Identity::Nobody, false));
+        return Ok((Identity::Anonymous, false));
     }
     let check = async || -> (Identity, Result<(), AccessDenied>) {
         match identify(call, access, &credentials).await {
@@ -102,7 +102,7 @@ async fn identify_and_check<R: RequiresPermissions>(
                 };
                 (who, permitted)
             }
-            Err(denied) => (Identity::Nobody, Err(denied)),
+            Err(denied) => (Identity::Anonymous, Err(denied)),
         }
     };
     let (mut who, mut permitted) = check().await;
@@ -115,10 +115,10 @@ async fn identify_and_check<R: RequiresPermissions>(
         let (user, reason) = access.explain_rejection(&who, &credentials, denied);
         let refusable = unauthorized_request(call, &user);
         if !is_observed {
-            access.observed.record_rejected(&refusable, reason);
-            return Err(denied_failure(denied));
+            access.unauthorized_requests.record_rejected(&refusable, reason);
+            return Err(access_denied_failure(denied));
         }
-        access.observed.record_served(&refusable, reason);
+        access.unauthorized_requests.record_served(&refusable, reason);
     }
     Ok((who, credentials.token.is_none()))
 }
@@ -129,9 +129,9 @@ async fn identify(
     access: &Access,
     credentials: &Credentials<'_>,
 ) -> Result<Identity, AccessDenied> {
-    let shown = &call.client.logins;
+    let shown = &call.client.credentials;
     let (who, is_new) = access
-        .identify_on_connection(shown, credentials, address(call))
+        .identify_on_connection(shown, credentials, remote_ip(call))
         .await?;
     if is_new {
         call.gateway.connections.on_new_credentials(&call.client);
@@ -141,47 +141,47 @@ async fn identify(
 
 /// Records that a part of the request was omitted because the client lacks permission for it.
 pub(super) fn record_omitted_resource(call: &Call) {
-    let who = call.who.get().map(Identity::name).unwrap_or_default();
+    let who = call.identity.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access() {
         access
-            .observed
+            .unauthorized_requests
             .record_rejected(&unauthorized_request(call, who), AccessDenied::NotAllowed);
     }
 }
 
 fn unauthorized_request<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
     UnauthorizedRequest {
-        from: address(call),
+        from: remote_ip(call),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
         user,
-        asked: ("gRPC", call.payload.type_name()),
+        operation: ("gRPC", call.payload.type_name()),
     }
 }
 
 /// True if the request contains credentials, valid or not.
 pub(super) fn has_credentials(call: &Call) -> bool {
-    let credentials = credentials(&call.payload);
+    let credentials = request_credentials(&call.payload);
     credentials.token.is_some() || credentials.login.is_some()
 }
 
-pub(super) fn address(call: &Call) -> IpAddr {
+pub(super) fn remote_ip(call: &Call) -> IpAddr {
     call.client.remote.ip().to_canonical()
 }
 
 /// The response to a client without the required permission. While the node has no user data, the response makes the
 /// client try another node.
-pub(super) fn denied_failure(denied: AccessDenied) -> Failure {
+pub(super) fn access_denied_failure(denied: AccessDenied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();
     }
-    Failure::Answer {
+    Failure::Response {
         code: FORBIDDEN,
         message: denied.to_string(),
     }
 }
 
-pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
+pub(super) fn request_credentials(payload: &Payload) -> Credentials<'_> {
     let given = |name| payload.header(name).filter(|text| !text.is_empty());
     let bearer = given("Authorization").and_then(|text| text.strip_prefix("Bearer "));
     Credentials {

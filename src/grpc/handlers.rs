@@ -24,10 +24,10 @@ use crate::service::access::review::PermissionReview;
 use domain::model::ServiceKey;
 
 /// All entries of the handler table.
-pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
+pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
     let named = internal::ROWS.iter().chain(fuzzy::ROWS);
     let named = named.chain(lock::ROWS).chain(ai::ROWS);
-    named.chain(config::rows()).chain(naming::rows())
+    named.chain(config::handler_entries()).chain(naming::handler_entries())
 }
 
 pub(super) use lock::notify_lock_waiters as notify_locks;
@@ -41,7 +41,7 @@ pub(super) fn on_client_registered(client: &Arc<Client>, gateway: &Gateway) {
 /// Called when a client was asked to move to another node.
 pub(super) fn on_move_requested(client: &Client) {
     if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
-        connected.client.expect_move();
+        connected.client.mark_redirected();
     }
 }
 
@@ -62,11 +62,11 @@ pub(super) fn on_stream_ending(client: &Client) {
 pub(super) fn recheck_permissions(
     client: &Client,
     gateway: &Gateway,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> PermissionReview {
-    config::recheck_listener_permissions(client, gateway, rights)
-        + naming::recheck_subscription_permissions(client, rights)
-        + fuzzy::recheck_watch_permissions(client, rights)
+    config::recheck_listener_permissions(client, gateway, permissions)
+        + naming::recheck_subscription_permissions(client, permissions)
+        + fuzzy::recheck_watch_permissions(client, permissions)
 }
 
 /// Returns the types of the requests that created the client's current listeners, subscriptions, watches and instances,
@@ -100,7 +100,7 @@ mod tests {
     /// Every new request type must be added here, so that its author decides whether it needs data from the Raft log.
     #[test]
     fn every_request_type_declares_raft_log_dependency() {
-        let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::rows()
+        let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::handler_entries()
             .map(|row| row.name)
             .partition(|name| is_config_request(name));
         waits.sort_unstable();

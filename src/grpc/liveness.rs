@@ -24,8 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The action to take after checking a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LivenessAction {
-    Fine,
-    Ask,
+    None,
+    Probe,
     /// The client was probed and still has time to respond.
     Wait,
     Close,
@@ -37,8 +37,8 @@ fn liveness_action(silent: Duration, stuck: Duration, asked: Option<Duration>) -
         _ if stuck >= READ_STALL_TIMEOUT => LivenessAction::Close,
         Some(ago) if ago >= PROBE_TIMEOUT => LivenessAction::Close,
         Some(_) => LivenessAction::Wait,
-        None if silent >= IDLE_BEFORE_PROBE => LivenessAction::Ask,
-        None => LivenessAction::Fine,
+        None if silent >= IDLE_BEFORE_PROBE => LivenessAction::Probe,
+        None => LivenessAction::None,
     }
 }
 
@@ -47,14 +47,14 @@ fn liveness_action(silent: Duration, stuck: Duration, asked: Option<Duration>) -
 #[derive(Clone, Copy, Debug)]
 struct LivenessCheck {
     at_ms: u64,
-    heard_ms: u64,
+    last_message_ms: u64,
 }
 
 /// Checks all clients periodically. Never returns.
 ///
 /// # Cancel safety
 /// Cancel safe.
-pub(super) async fn watch(gateway: Arc<Gateway>) {
+pub(super) async fn monitor_clients(gateway: Arc<Gateway>) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut asked: HashMap<Arc<str>, LivenessCheck> = HashMap::new();
@@ -85,19 +85,19 @@ fn check_client(
     asked: Option<LivenessCheck>,
     gone: &mut DisconnectSummary,
 ) -> Option<LivenessCheck> {
-    let now = client.line.age_ms();
-    let heard_ms = client.last_message_ms();
+    let now = client.connection.age_ms();
+    let last_message_ms = client.last_message_ms();
     let ms = Duration::from_millis;
-    let asked = asked.filter(|asked| asked.heard_ms == heard_ms);
+    let asked = asked.filter(|asked| asked.last_message_ms == last_message_ms);
     let ago = asked.map(|asked| ms(now.saturating_sub(asked.at_ms)));
     let (silent, stuck) = (
         ms(client.idle_ms()),
         ms(client.pushes.queue().stall_duration_ms()),
     );
     match liveness_action(silent, stuck, ago) {
-        LivenessAction::Fine => None,
+        LivenessAction::None => None,
         LivenessAction::Wait => asked,
-        LivenessAction::Ask => {
+        LivenessAction::Probe => {
             gateway.metrics.detections.fetch_add(1, Relaxed);
             // Any message counts as a response. If the probe cannot be sent, the client never receives it and will be
             // disconnected.
@@ -105,7 +105,7 @@ fn check_client(
                 request_id: Some(id),
                 ..ClientDetectionRequest::default()
             });
-            Some(LivenessCheck { at_ms: now, heard_ms })
+            Some(LivenessCheck { at_ms: now, last_message_ms })
         }
         LivenessAction::Close => {
             gateway.metrics.detection_closes.fetch_add(1, Relaxed);
@@ -159,8 +159,8 @@ mod tests {
     fn idle_client_is_probed_once_and_disconnected_unless_it_responds() {
         let s = Duration::from_secs;
         let none = Duration::ZERO;
-        assert_eq!(liveness_action(s(19), none, None), LivenessAction::Fine);
-        assert_eq!(liveness_action(s(20), none, None), LivenessAction::Ask);
+        assert_eq!(liveness_action(s(19), none, None), LivenessAction::None);
+        assert_eq!(liveness_action(s(20), none, None), LivenessAction::Probe);
         assert_eq!(liveness_action(s(23), none, Some(s(3))), LivenessAction::Wait);
         assert_eq!(liveness_action(s(25), none, Some(s(5))), LivenessAction::Close);
         assert_eq!(

@@ -24,20 +24,20 @@ const QUEUED_BYTES_MAX: usize = 64 << 10;
 /// The messages for one client. Dropping it resets the stream, unless the stream was ended before.
 #[derive(Debug)]
 pub(super) struct MessageQueue {
-    line: Arc<ConnectionHandle>,
+    connection: Arc<ConnectionHandle>,
     /// Whether messages may be compressed.
-    pub(super) takes_gzip: bool,
-    state: Mutex<State>,
+    pub(super) accepts_gzip: bool,
+    state: Mutex<QueueState>,
     /// Notified when a queued message was sent.
     sent: Notify,
 }
 
 /// End of a message, counted in bytes from the beginning of the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Position(u64);
+pub(super) struct StreamOffset(u64);
 
 #[derive(Debug)]
-struct State {
+struct QueueState {
     /// `None` after the stream has ended.
     stream: Option<SendStream<Bytes>>,
     waiting: VecDeque<Frame>,
@@ -46,7 +46,7 @@ struct State {
     sent_bytes: u64,
     /// Whether the first queued message was partially sent. In that case the stream must be reset instead of ended
     /// gracefully.
-    is_amid: bool,
+    is_partially_sent: bool,
     /// Time at which the queue started waiting to send, as [`ConnectionHandle::age_ms`].
     waiting_since_ms: u64,
     /// Waker of the task that sends waiting messages.
@@ -59,24 +59,24 @@ pub(super) enum EnqueueError {
     /// The client is not currently reading.
     Busy,
     /// The stream has ended.
-    Gone,
+    Disconnected,
 }
 
 impl MessageQueue {
     pub(super) fn new(
-        line: Arc<ConnectionHandle>,
+        connection: Arc<ConnectionHandle>,
         stream: SendStream<Bytes>,
-        takes_gzip: bool,
+        accepts_gzip: bool,
     ) -> MessageQueue {
         MessageQueue {
-            line,
-            takes_gzip,
-            state: Mutex::new(State {
+            connection,
+            accepts_gzip,
+            state: Mutex::new(QueueState {
                 stream: Some(stream),
                 waiting: VecDeque::new(),
                 waiting_bytes: 0,
                 sent_bytes: 0,
-                is_amid: false,
+                is_partially_sent: false,
                 waiting_since_ms: 0,
                 sender: None,
             }),
@@ -89,11 +89,11 @@ impl MessageQueue {
     ///
     /// # Errors
     /// The message was not accepted and will not be sent.
-    pub(super) fn send(&self, frame: Frame) -> Result<Position, EnqueueError> {
-        let mut state = self.state();
+    pub(super) fn send(&self, frame: Frame) -> Result<StreamOffset, EnqueueError> {
+        let mut state = self.lock_state();
         let state = &mut *state;
-        let stream = state.stream.as_mut().ok_or(EnqueueError::Gone)?;
-        if self.line.is_blocked() {
+        let stream = state.stream.as_mut().ok_or(EnqueueError::Disconnected)?;
+        if self.connection.is_blocked() {
             return Err(EnqueueError::Busy);
         }
         if state.waiting.is_empty() {
@@ -101,11 +101,11 @@ impl MessageQueue {
             if stream.capacity() >= frame.len() {
                 state.sent_bytes += frame.len() as u64;
                 for piece in frame.into_chunks() {
-                    stream.send_data(piece, false).map_err(|_| EnqueueError::Gone)?;
+                    stream.send_data(piece, false).map_err(|_| EnqueueError::Disconnected)?;
                 }
-                return Ok(Position(state.sent_bytes));
+                return Ok(StreamOffset(state.sent_bytes));
             }
-            state.waiting_since_ms = self.line.age_ms();
+            state.waiting_since_ms = self.connection.age_ms();
         } else if state.waiting_bytes + frame.len() > QUEUED_BYTES_MAX {
             return Err(EnqueueError::Busy);
         }
@@ -114,18 +114,18 @@ impl MessageQueue {
         if let Some(sender) = state.sender.take() {
             sender.wake();
         }
-        Ok(Position(state.sent_bytes + state.waiting_bytes as u64))
+        Ok(StreamOffset(state.sent_bytes + state.waiting_bytes as u64))
     }
 
     /// Completes when everything up to this position has been passed to HTTP/2, or when the stream has ended.
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub(super) async fn wait_until_sent(&self, up_to: Position) {
+    pub(super) async fn wait_until_sent(&self, up_to: StreamOffset) {
         loop {
             let sent = self.sent.notified();
             {
-                let state = self.state();
+                let state = self.lock_state();
                 if state.stream.is_none() || state.sent_bytes >= up_to.0 {
                     return;
                 }
@@ -136,7 +136,7 @@ impl MessageQueue {
 
     /// Sends waiting messages as the flow-control window permits. Ready when the stream has ended.
     pub(super) fn poll_send(&self, cx: &mut Context<'_>) -> Poll<()> {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let state = &mut *state;
         loop {
             let Some(stream) = &mut state.stream else {
@@ -169,10 +169,10 @@ impl MessageQueue {
             let piece = first.take(room);
             state.waiting_bytes -= piece.len();
             state.sent_bytes += piece.len() as u64;
-            state.is_amid = first.len() > 0;
-            if !state.is_amid {
+            state.is_partially_sent = first.len() > 0;
+            if !state.is_partially_sent {
                 state.waiting.pop_front();
-                state.waiting_since_ms = self.line.age_ms();
+                state.waiting_since_ms = self.connection.age_ms();
                 self.sent.notify_waiters();
             }
             if stream.send_data(piece, false).is_err() {
@@ -184,23 +184,23 @@ impl MessageQueue {
 
     /// Milliseconds for which the oldest message has been queued, or for which the socket buffer has been full.
     pub(super) fn stall_duration_ms(&self) -> u64 {
-        let state = self.state();
+        let state = self.lock_state();
         let waiting = match state.waiting.is_empty() {
             true => 0,
-            false => self.line.age_ms().saturating_sub(state.waiting_since_ms),
+            false => self.connection.age_ms().saturating_sub(state.waiting_since_ms),
         };
-        waiting.max(self.line.blocked_for_ms())
+        waiting.max(self.connection.blocked_for_ms())
     }
 
     /// Ends the stream with the gRPC status UNAVAILABLE and drops waiting messages. The status must be an error: after
     /// OK, the Python SDK does not reconnect and gets no further messages, because it interprets code 301 of its health
     /// check as healthy. Repeated calls have no effect.
     pub(super) fn end(&self) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let Some(mut stream) = state.stream.take() else {
             return;
         };
-        if state.is_amid {
+        if state.is_partially_sent {
             stream.send_reset(Reason::CANCEL);
         } else {
             let mut trailers = HeaderMap::with_capacity(2);
@@ -220,7 +220,7 @@ impl MessageQueue {
     }
 
     /// Locks the queue state. Mutex poisoning is ignored: no code panics while it holds the lock.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -39,7 +39,7 @@ impl<'a> ClientPermissions<'a> {
     /// Looks up a client's permissions. `access` is `None` in transport-level tests.
     pub(super) fn for_client(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
         let access = access.filter(|access| access.requires_auth(ApiArea::Applications));
-        let identities = access.map(|access| access.identities(&client.logins));
+        let identities = access.map(|access| access.identities(&client.credentials));
         ClientPermissions {
             access,
             identities: identities.unwrap_or_default(),
@@ -69,7 +69,7 @@ impl<'a> ClientPermissions<'a> {
 ///
 /// # Cancel safety
 /// Cancel safe.
-pub(super) async fn watch(gateway: Arc<Gateway>) {
+pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
     let Some(access) = gateway.access() else {
         return;
     };
@@ -109,23 +109,23 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
 }
 
 fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
-    let rights = ClientPermissions::for_client(gateway.access(), client);
+    let permissions = ClientPermissions::for_client(gateway.access(), client);
     // IMPORTANT: the flag is cleared before the permission check, not after it. A concurrent request that withholds a
     // push sets it again.
-    let lacked = client.lacks_rights.swap(false, Ordering::AcqRel);
-    if rights.access.is_none() && !lacked {
+    let lacked = client.has_withheld_pushes.swap(false, Ordering::AcqRel);
+    if permissions.access.is_none() && !lacked {
         return;
     }
     let PermissionReview {
-        ended,
-        revived,
+        suspended: ended,
+        resumed: revived,
         withheld,
-    } = handlers::recheck_permissions(client, gateway, &rights);
+    } = handlers::recheck_permissions(client, gateway, &permissions);
     if withheld > 0 {
-        client.lacks_rights.store(true, Ordering::Release);
+        client.has_withheld_pushes.store(true, Ordering::Release);
     }
     if ended + revived > 0 {
-        let user = rights.identities.first().map(Identity::name).unwrap_or_default();
+        let user = permissions.identities.first().map(Identity::name).unwrap_or_default();
         tracing::info!(
             target: "rnacos::audit", user, remote = %client.remote, ended, revived,
             "client permissions changed; updated its config listeners and service subscriptions"
@@ -136,7 +136,7 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
 /// Records the clients whose subscriptions or registrations would be denied if authentication were required.
 async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
     for client in gateway.connections.clients() {
-        let identities = access.identities(&client.logins);
+        let identities = access.identities(&client.credentials);
         let mut last = AccessDenied::NoUser;
         let mut permits = |needs: AccessRequirement<'_>| {
             let permitted = access.check_permission_for_any(&identities, &needs);
@@ -148,9 +148,9 @@ async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
                 client: &client.setup.version,
                 application: &client.setup.app_name,
                 user: identities.first().map(Identity::name).unwrap_or_default(),
-                asked: ("gRPC", request),
+                operation: ("gRPC", request),
             };
-            access.observed.record_existing_subscription(&held, last);
+            access.unauthorized_requests.record_existing_subscription(&held, last);
         }
         tokio::task::consume_budget().await;
     }

@@ -13,8 +13,8 @@ use tokio::time::sleep;
 
 use super::connection::Client;
 use super::frame::Frame;
-use super::message_queue::{EnqueueError, MessageQueue, Position};
-use engine::metrics::Grpc;
+use super::message_queue::{EnqueueError, MessageQueue, StreamOffset};
+use engine::metrics::GrpcMetrics;
 use engine::shared_json::SharedJson;
 
 /// Maximum number of pushes to one client without an acknowledgement. Beyond it, pushing fails as busy.
@@ -33,7 +33,7 @@ pub enum PushError {
     Busy,
     /// No acknowledgement arrived in time. The client may nevertheless have handled the push.
     #[error("timed out waiting for the acknowledgement")]
-    Late,
+    TimedOut,
     /// The client could not handle the push.
     #[error("the client returned error {code}: {message}")]
     Refused {
@@ -44,19 +44,19 @@ pub enum PushError {
     },
     /// The client is no longer connected, so a retry is useless.
     #[error("the client has disconnected")]
-    Gone,
+    Disconnected,
 }
 
 /// Tracks the pushes to one client and their acknowledgements.
 #[derive(Debug)]
-pub(super) struct Pushes {
+pub(super) struct PushTracker {
     queue: Arc<MessageQueue>,
-    acks: Mutex<Acks>,
-    metrics: Arc<Grpc>,
+    acks: Mutex<PendingAcks>,
+    metrics: Arc<GrpcMetrics>,
 }
 
 #[derive(Debug, Default)]
-struct Acks {
+struct PendingAcks {
     /// The last request ID. IDs start at 1 and are unique within a connection.
     last: u64,
     /// Pushes that await a response. An entry is removed together with its waiter.
@@ -121,7 +121,7 @@ impl Client {
         name: &str,
         json: SharedJson,
     ) -> Result<(), PushError> {
-        let takes_gzip = self.pushes.queue.takes_gzip;
+        let takes_gzip = self.pushes.queue.accepts_gzip;
         if takes_gzip && json.needs_compression() {
             // Boxed to keep the future small, because few pushes are compressed.
             Box::pin(json.compress()).await;
@@ -167,8 +167,8 @@ impl Client {
     ) -> Result<T, PushError> {
         let outcome = tokio::select! {
             biased;
-            answer = started.answer => answer.unwrap_or(Err(PushError::Gone)),
-            () = late => Err(PushError::Late),
+            answer = started.reply => answer.unwrap_or(Err(PushError::Disconnected)),
+            () = late => Err(PushError::TimedOut),
         };
         drop(started.waiter);
         self.pushes.count_outcome(&outcome);
@@ -178,13 +178,13 @@ impl Client {
     /// Pushes a message without waiting for an acknowledgement.
     ///
     /// # Errors
-    /// [`PushError::Busy`] or [`PushError::Gone`].
+    /// [`PushError::Busy`] or [`PushError::Disconnected`].
     pub fn push_unacknowledged<M: Message>(
         &self,
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<(), PushError> {
         let id = {
-            let mut acks = self.pushes.acks();
+            let mut acks = self.pushes.lock_acks();
             acks.last += 1;
             acks.last
         };
@@ -194,37 +194,37 @@ impl Client {
 }
 
 /// Removes the entry of a waiting push when the wait ends, for whatever reason.
-struct Waiter<'a> {
-    pushes: &'a Pushes,
+struct PendingPushGuard<'a> {
+    pushes: &'a PushTracker,
     id: u64,
 }
 
-impl Drop for Waiter<'_> {
+impl Drop for PendingPushGuard<'_> {
     fn drop(&mut self) {
-        self.pushes.acks().waiting.remove(&self.id);
+        self.pushes.lock_acks().waiting.remove(&self.id);
     }
 }
 
 /// A push that has been enqueued.
 struct EnqueuedPush<'a, T> {
-    waiter: Waiter<'a>,
-    answer: oneshot::Receiver<Result<T, PushError>>,
+    waiter: PendingPushGuard<'a>,
+    reply: oneshot::Receiver<Result<T, PushError>>,
     sent: SentMessage,
 }
 
 /// Size of a push and its end position in the stream.
 #[derive(Clone, Copy)]
 struct SentMessage {
-    end: Position,
+    end: StreamOffset,
     bytes: u64,
 }
 
 /// Creates a [`PendingPush`] from the channel for the result.
 type PendingPushConstructor<T> = fn(oneshot::Sender<Result<T, PushError>>) -> PendingPush;
 
-impl Pushes {
-    pub(super) fn new(queue: Arc<MessageQueue>, metrics: Arc<Grpc>) -> Pushes {
-        Pushes {
+impl PushTracker {
+    pub(super) fn new(queue: Arc<MessageQueue>, metrics: Arc<GrpcMetrics>) -> PushTracker {
+        PushTracker {
             queue,
             acks: Mutex::default(),
             metrics,
@@ -249,9 +249,9 @@ impl Pushes {
     ) -> Result<EnqueuedPush<'_, T>, PushError> {
         let (sender, receiver) = oneshot::channel();
         let id = {
-            let mut acks = self.acks();
+            let mut acks = self.lock_acks();
             if acks.ended {
-                return Err(PushError::Gone);
+                return Err(PushError::Disconnected);
             }
             if acks.waiting.len() >= PENDING_ACKS_MAX {
                 self.metrics.pushes.busy.fetch_add(1, Relaxed);
@@ -264,11 +264,11 @@ impl Pushes {
             acks.waiting.insert(id, waits(sender));
             id
         };
-        let waiter = Waiter { pushes: self, id };
+        let waiter = PendingPushGuard { pushes: self, id };
         let sent = self.send(frame(id.to_string().into()))?;
         Ok(EnqueuedPush {
             waiter,
-            answer: receiver,
+            reply: receiver,
             sent,
         })
     }
@@ -291,7 +291,7 @@ impl Pushes {
                 self.metrics.pushes.busy.fetch_add(1, Relaxed);
                 Err(PushError::Busy)
             }
-            Err(EnqueueError::Gone) => Err(PushError::Gone),
+            Err(EnqueueError::Disconnected) => Err(PushError::Disconnected),
         }
     }
 
@@ -299,7 +299,7 @@ impl Pushes {
     /// waiter are ignored.
     pub(super) fn on_response(&self, ack: &Ack<'_>, json: &[u8]) {
         let id = ack.request_id.as_ref().and_then(|id| id.parse::<u64>().ok());
-        let Some(waiter) = id.and_then(|id| self.acks().waiting.remove(&id)) else {
+        let Some(waiter) = id.and_then(|id| self.lock_acks().waiting.remove(&id)) else {
             return;
         };
         let outcome = match ack.is_success() {
@@ -315,12 +315,12 @@ impl Pushes {
     /// Fails all pending pushes, because the client has disconnected.
     pub(super) fn fail_all_pending(&self) {
         let waiting = {
-            let mut acks = self.acks();
+            let mut acks = self.lock_acks();
             acks.ended = true;
             std::mem::take(&mut acks.waiting)
         };
         for waiter in waiting.into_values() {
-            waiter.complete(Err(PushError::Gone));
+            waiter.complete(Err(PushError::Disconnected));
         }
         self.queue.end();
     }
@@ -330,13 +330,13 @@ impl Pushes {
         match outcome {
             Ok(_) => &counts.acked,
             Err(PushError::Refused { .. }) => &counts.refused,
-            Err(PushError::Late) => &counts.late,
-            Err(PushError::Busy | PushError::Gone) => return,
+            Err(PushError::TimedOut) => &counts.timed_out,
+            Err(PushError::Busy | PushError::Disconnected) => return,
         }
         .fetch_add(1, Relaxed);
     }
 
-    fn acks(&self) -> MutexGuard<'_, Acks> {
+    fn lock_acks(&self) -> MutexGuard<'_, PendingAcks> {
         self.acks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -17,7 +17,7 @@ use super::connection::{Client, Connections};
 use crate::service::clients::{ClientConnections, ClientMetricsRequest, ConnectedClient, RedirectTarget};
 use engine::clock;
 use engine::cluster::BoxFuture;
-use engine::metrics::Grpc;
+use engine::metrics::GrpcMetrics;
 
 /// Number of clients moved at a time, to limit the load on the receiving nodes.
 const MOVE_BATCH_SIZE: usize = 100;
@@ -95,7 +95,7 @@ impl ClientConnections for Connections {
         let leaving = clients.split_off(keep.min(clients.len()));
         let count = leaving.len();
         let (metrics, to) = (Arc::clone(self.metrics()), to.cloned());
-        self.shutdown_signal().spawn_while_running(async move {
+        self.shutdown_signal().spawn_until_shutdown(async move {
             move_in_batches(&leaving, to.as_ref(), &metrics, || true).await
         });
         count
@@ -106,7 +106,7 @@ impl ClientConnections for Connections {
 pub(super) async fn move_in_batches(
     clients: &[Arc<Client>],
     to: Option<&RedirectTarget>,
-    metrics: &Grpc,
+    metrics: &GrpcMetrics,
     is_wanted: impl Fn() -> bool,
 ) {
     for batch in clients.chunks(MOVE_BATCH_SIZE).take_while(|_| is_wanted()) {

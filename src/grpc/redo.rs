@@ -43,20 +43,20 @@ enum RedoRequestKind {
 }
 
 /// Requests with the same key replace each other.
-type Key = (RedoRequestKind, ServiceKey);
+type RedoKey = (RedoRequestKind, ServiceKey);
 
 /// The requests of one connection that are in progress or were rejected.
 #[derive(Debug)]
-struct Redo {
-    state: Mutex<State>,
+struct RedoTracker {
+    state: Mutex<RedoState>,
     bytes: Arc<Semaphore>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct RedoState {
     last_id: u64,
     /// The ID of the newest request for each key, and the request itself once it has been rejected.
-    requests: HashMap<Key, (u64, Option<RejectedRequest>)>,
+    requests: HashMap<RedoKey, (u64, Option<RejectedRequest>)>,
     /// Whether a rejected request exceeded the memory budget.
     has_overflowed: bool,
     is_retrying: bool,
@@ -64,25 +64,25 @@ struct State {
 
 #[derive(Debug)]
 struct RejectedRequest {
-    row: &'static HandlerEntry,
+    handler: &'static HandlerEntry,
     payload: Payload,
-    _charges: (OwnedSemaphorePermit, SemaphorePermit<'static>),
+    _permits: (OwnedSemaphorePermit, SemaphorePermit<'static>),
 }
 
 /// A request in progress. Dropping this stops tracking the request, unless it was stored for a retry.
 #[derive(Debug)]
 pub(super) struct TrackedRequest {
-    redo: Arc<Redo>,
-    key: Key,
+    redo: Arc<RedoTracker>,
+    key: RedoKey,
     id: u64,
-    row: &'static HandlerEntry,
+    handler: &'static HandlerEntry,
     payload: Payload,
 }
 
 /// Cancels earlier requests for the same service. `None` for a request that is never retried.
-pub(super) fn track(
+pub(super) fn track_request(
     client: &Client,
-    row: &'static HandlerEntry,
+    handler: &'static HandlerEntry,
     payload: &Payload,
 ) -> Option<TrackedRequest> {
     #[derive(Default, Deserialize)]
@@ -92,7 +92,7 @@ pub(super) fn track(
         group_name: Option<Text<'a>>,
         service_name: Text<'a>,
     }
-    let kind = match row.name {
+    let kind = match handler.name {
         InstanceRequest::TYPE | BatchInstanceRequest::TYPE => RedoRequestKind::Registration,
         SubscribeServiceRequest::TYPE => RedoRequestKind::Subscription,
         _ => return None,
@@ -112,12 +112,12 @@ pub(super) fn track(
         kind,
         handlers::service_key(&namespace, &group, &named.service_name).ok()?,
     );
-    let redo = client.extension(|| Redo {
+    let redo = client.extension(|| RedoTracker {
         state: Mutex::default(),
         bytes: Arc::new(Semaphore::new(CONNECTION_BYTES_MAX)),
     })?;
     let id = {
-        let mut state = redo.state();
+        let mut state = redo.lock_state();
         state.last_id += 1;
         let id = state.last_id;
         state.requests.insert(key.clone(), (id, None));
@@ -127,7 +127,7 @@ pub(super) fn track(
         redo,
         key,
         id,
-        row,
+        handler,
         payload: payload.clone(),
     })
 }
@@ -135,7 +135,7 @@ pub(super) fn track(
 impl TrackedRequest {
     /// Stores the rejected request. Returns the retry task, unless one is already running.
     pub(super) fn store_for_retry(self) -> Option<RetryTask> {
-        let mut state = self.redo.state();
+        let mut state = self.redo.lock_state();
         let (_, slot) = state
             .requests
             .get_mut(&self.key)
@@ -145,9 +145,9 @@ impl TrackedRequest {
         *slot = own
             .zip(PROCESS_MEMORY_BUDGET.try_acquire_many(bytes).ok())
             .map(|charges| RejectedRequest {
-                row: self.row,
+                handler: self.handler,
                 payload: self.payload.clone_without_buffer(),
-                _charges: charges,
+                _permits: charges,
             });
         state.has_overflowed |= slot.is_none();
         let is_running = std::mem::replace(&mut state.is_retrying, true);
@@ -157,7 +157,7 @@ impl TrackedRequest {
 
 impl Drop for TrackedRequest {
     fn drop(&mut self) {
-        let mut state = self.redo.state();
+        let mut state = self.redo.lock_state();
         if matches!(state.requests.get(&self.key), Some((id, None)) if *id == self.id) {
             state.requests.remove(&self.key);
         }
@@ -166,7 +166,7 @@ impl Drop for TrackedRequest {
 
 /// The task that retries the rejected requests of a connection.
 #[derive(Debug)]
-pub(super) struct RetryTask(Arc<Redo>);
+pub(super) struct RetryTask(Arc<RedoTracker>);
 
 impl RetryTask {
     /// Returns when no rejected request is left or the client has disconnected. `handle` handles a request of the
@@ -186,18 +186,18 @@ impl RetryTask {
             // The first rejection ends the round for that kind of request, so that a round puts little load on an
             // overloaded node.
             let mut blocked = Vec::new();
-            for (key, id) in self.0.rejected_in_random_order() {
+            for (key, id) in self.0.shuffled_rejected_requests() {
                 if !blocked.contains(&key.0)
                     && self
                         .retry_request(client, &key, id, &handle)
                         .await
-                        .is_some_and(|answer| answer.is_temporary)
+                        .is_some_and(|response| response.is_temporary)
                 {
                     blocked.push(key.0);
                 }
             }
-            let mut state = self.0.state();
-            if state.requests.values().all(|(_, refused)| refused.is_none()) {
+            let mut state = self.0.lock_state();
+            if state.requests.values().all(|(_, rejected)| rejected.is_none()) {
                 state.is_retrying = false;
                 state.requests.shrink_to_fit();
                 if std::mem::take(&mut state.has_overflowed) {
@@ -214,56 +214,56 @@ impl RetryTask {
     async fn retry_request<F: Future<Output = EncodedResponse>>(
         &self,
         client: &Client,
-        key: &Key,
+        key: &RedoKey,
         id: u64,
         handle: &impl Fn(&'static HandlerEntry, Payload) -> F,
     ) -> Option<EncodedResponse> {
         let (row, payload) = self
             .0
-            .state()
+            .lock_state()
             .rejected_request(key, id)
-            .map(|refused| (refused.row, refused.payload.clone()))?;
+            .map(|rejected| (rejected.handler, rejected.payload.clone()))?;
         let mut attempt = pin!(handle(row, payload));
         poll_fn(|context| {
             // The lock is held while the handler runs, so that the retry cannot take effect after a deregistration has
             // cancelled it.
-            let mut state = self.0.state();
+            let mut state = self.0.lock_state();
             if state.rejected_request(key, id).is_none() {
                 return Poll::Ready(None);
             }
-            let answer = std::task::ready!(attempt.as_mut().poll(context));
-            if !answer.is_temporary {
+            let response = std::task::ready!(attempt.as_mut().poll(context));
+            if !response.is_temporary {
                 state.requests.remove(key);
             }
-            if answer.succeeded && key.0 == RedoRequestKind::Subscription {
+            if response.succeeded && key.0 == RedoRequestKind::Subscription {
                 // The client does not receive the response to a retry, so the service is pushed instead.
                 handlers::push_service(client, &key.1);
             }
-            Poll::Ready(Some(answer))
+            Poll::Ready(Some(response))
         })
         .await
     }
 }
 
-impl Redo {
-    fn rejected_in_random_order(&self) -> Vec<(Key, u64)> {
-        let state = self.state();
-        let refused = state
+impl RedoTracker {
+    fn shuffled_rejected_requests(&self) -> Vec<(RedoKey, u64)> {
+        let state = self.lock_state();
+        let rejected = state
             .requests
             .iter()
-            .filter(|(_, (_, refused))| refused.is_some());
-        let mut refused: Vec<_> = refused.map(|(key, (id, _))| (key.clone(), *id)).collect();
-        refused.shuffle(&mut rand::rng());
-        refused
+            .filter(|(_, (_, rejected))| rejected.is_some());
+        let mut rejected: Vec<_> = rejected.map(|(key, (id, _))| (key.clone(), *id)).collect();
+        rejected.shuffle(&mut rand::rng());
+        rejected
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, RedoState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
-    fn rejected_request(&self, key: &Key, id: u64) -> Option<&RejectedRequest> {
+impl RedoState {
+    fn rejected_request(&self, key: &RedoKey, id: u64) -> Option<&RejectedRequest> {
         self.requests
             .get(key)
             .filter(|(newest, _)| *newest == id)?

@@ -15,7 +15,7 @@ use proto::nacos::{self, Message as _, Payload, Response as _, code};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
-use super::body::{self, BodyReservation, Budget, CONNECTION_BODIES_BYTES_MAX, Encoding};
+use super::body::{self, BodyReservation, MemoryBudget, CONNECTION_BODIES_BYTES_MAX, Encoding};
 use super::connection::Client;
 use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_node_request};
 use super::frame::Frame;
@@ -28,7 +28,7 @@ use crate::service::clients::pressure::REQUESTS_MAX;
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
-use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED, reject};
+use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED, reject_with_status};
 
 pub(super) const UNARY_PATH: &str = "/Request/request";
 pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
@@ -49,7 +49,7 @@ const CHUNK_BYTES: usize = 16 << 10;
 /// The gRPC session of one client connection.
 pub(super) struct GrpcSession {
     pub(super) gateway: Arc<Gateway>,
-    pub(super) line: Arc<ConnectionHandle>,
+    pub(super) connection: Arc<ConnectionHandle>,
     pub(super) id: Arc<str>,
     client: Mutex<Option<Arc<Client>>>,
     /// Whether the connection was ever registered. Once it is unregistered again, requests need not wait for a
@@ -63,60 +63,60 @@ pub(super) struct GrpcSession {
     /// never registers.
     queue: Mutex<Option<Arc<MessageQueue>>>,
     /// Budget for unsent responses, in KiB.
-    answers: Semaphore,
+    response_budget: Semaphore,
     /// Budget for requests that are being read.
-    pub(super) bodies: Budget,
+    pub(super) body_budget: MemoryBudget,
     /// The connection's slot in the admission queue. `None` in transport-level tests.
-    seat: Option<ConnectionSlot>,
+    admission_slot: Option<ConnectionSlot>,
 }
 
 impl GrpcSession {
-    pub(super) fn new(gateway: Arc<Gateway>, line: Arc<ConnectionHandle>) -> Arc<GrpcSession> {
-        let remote = line.remote;
+    pub(super) fn new(gateway: Arc<Gateway>, connection: Arc<ConnectionHandle>) -> Arc<GrpcSession> {
+        let remote = connection.remote;
         let id = format!(
             "{}_{}_{}",
-            line.since_ms,
+            connection.since_ms,
             remote.ip().to_canonical(),
             remote.port()
         );
         Arc::new(GrpcSession {
-            seat: gateway
+            admission_slot: gateway
                 .clients()
                 .map(|clients| clients.admission.connection_slot(remote.ip())),
             gateway,
-            line,
+            connection,
             id: id.into(),
             client: Mutex::new(None),
             was_registered: AtomicBool::new(false),
             settled: Notify::new(),
             has_stream: AtomicBool::new(false),
             queue: Mutex::new(None),
-            answers: Semaphore::new(RESPONSES_BYTES_MAX >> 10),
-            bodies: Budget::new(CONNECTION_BODIES_BYTES_MAX),
+            response_budget: Semaphore::new(RESPONSES_BYTES_MAX >> 10),
+            body_budget: MemoryBudget::new(CONNECTION_BODIES_BYTES_MAX),
         })
     }
 
     pub(super) fn client(&self) -> Option<Arc<Client>> {
-        self.client_slot().clone()
+        self.lock_client().clone()
     }
 
     /// Assigns the connection to `client`.
     pub(super) fn register(&self, client: Arc<Client>) {
         self.gateway.connections.add(client.clone());
-        *self.client_slot() = Some(client);
+        *self.lock_client() = Some(client);
         self.was_registered.store(true, Ordering::Release);
         self.settled.notify_waiters();
     }
 
     /// Called when the stream has ended, which also ends the registration.
     pub(super) fn unregister(&self) {
-        let client = self.client_slot().take();
+        let client = self.lock_client().take();
         if let Some(client) = client {
             self.gateway.connections.remove(&client);
         }
         // IMPORTANT: the queue must be removed before a new stream is allowed. Otherwise this would remove the queue
         // of the new one.
-        let queue = self.queue_slot().take();
+        let queue = self.lock_queue().take();
         drop(queue);
         self.has_stream.store(false, Ordering::Release);
         self.settled.notify_waiters();
@@ -129,7 +129,7 @@ impl GrpcSession {
 
     /// Sets the queue of the stream.
     pub(super) fn set_queue(&self, queue: Arc<MessageQueue>) {
-        *self.queue_slot() = Some(queue);
+        *self.lock_queue() = Some(queue);
     }
 
     /// Returns the registered client. Waits for a registration that may still arrive.
@@ -154,26 +154,26 @@ impl GrpcSession {
     async fn handle_unary(self: Arc<Self>, request: Request<RecvStream>, respond: SendResponse<Bytes>) {
         let encoding = Encoding::from_headers(request.headers());
         let sender = ClientHeaderInfo {
-            is_python: is_python(request.headers()),
-            takes_gzip: self.gateway.may_compress(request.headers()),
+            is_python: is_python_sdk(request.headers()),
+            accepts_gzip: self.gateway.may_compress(request.headers()),
         };
         let mut body = request.into_body();
-        let room = BodyReservation::new(&self.bodies, &self.gateway.bodies);
+        let room = BodyReservation::new(&self.body_budget, &self.gateway.body_budget);
         let read = body::read_unary_message(&mut body, encoding, room).await;
         let message = match read {
             Ok(message) => message,
             Err(error) => {
-                if !matches!(error, body::BodyError::Gone) {
-                    self.gateway.record_malformed_request(self.line.remote, &error);
+                if !matches!(error, body::BodyError::Disconnected) {
+                    self.gateway.record_malformed_request(self.connection.remote, &error);
                 }
-                return reject(respond, error.status());
+                return reject_with_status(respond, error.status());
             }
         };
         let payload = match Payload::decode(message.bytes.clone()) {
             Ok(payload) => payload,
             Err(error) => {
-                self.gateway.record_malformed_request(self.line.remote, &error);
-                return reject(respond, INVALID_PAYLOAD_STATUS);
+                self.gateway.record_malformed_request(self.connection.remote, &error);
+                return reject_with_status(respond, INVALID_PAYLOAD_STATUS);
             }
         };
         let frame = self.handle_request(payload, sender).await;
@@ -189,19 +189,19 @@ impl GrpcSession {
         let row = self.gateway.table.find(payload.type_name());
         let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
         // Registered clients take priority over new ones.
-        if is_full && (self.seat.is_none() || !self.is_registered()) {
-            metrics.overrun.fetch_add(1, Ordering::Relaxed);
+        if is_full && (self.admission_slot.is_none() || !self.is_registered()) {
+            metrics.rejected_requests.fetch_add(1, Ordering::Relaxed);
             return EncodedResponse::error(code::OVER_THRESHOLD, admission::TOO_MANY_REQUESTS_MESSAGE).frame;
         }
-        let answer = self
+        let response = self
             .route(row.map(|(_, row)| row), payload, sender, is_full)
             .await;
         metrics.record_request(
             row.map(|(at, _)| at),
-            answer.succeeded,
+            response.succeeded,
             clock::now().saturating_duration_since(started),
         );
-        answer.frame
+        response.frame
     }
 
     /// Routes a request. Clients rely on the order of the checks: whether the client is registered must be
@@ -215,13 +215,13 @@ impl GrpcSession {
     ) -> EncodedResponse {
         let name = payload.type_name();
         if is_inter_node_request(name) {
-            let refusal = format!("{name} is only accepted from cluster nodes, not from clients.");
+            let rejection = format!("{name} is only accepted from cluster nodes, not from clients.");
             self.gateway.log_client_error(
-                self.line.remote,
+                self.connection.remote,
                 "request was rejected",
-                &format_args!("{refusal}"),
+                &format_args!("{rejection}"),
             );
-            return EncodedResponse::error(code::BAD_REQUEST, &refusal);
+            return EncodedResponse::error(code::BAD_REQUEST, &rejection);
         }
         if self.gateway.readiness.is_loading() {
             return EncodedResponse::starting();
@@ -230,8 +230,8 @@ impl GrpcSession {
             return self.handle_server_check(&payload);
         }
         let Some(row) = row else {
-            if let Some(refusal) = unsupported::reject_unsupported(&payload) {
-                return refusal;
+            if let Some(rejection) = unsupported::reject_unsupported(&payload) {
+                return rejection;
             }
             return EncodedResponse::error(
                 code::NO_HANDLER,
@@ -250,25 +250,25 @@ impl GrpcSession {
         client.record_message();
         if !is_full
             && is_config_request(name)
-            && let Some(refusal) = self.wait_for_log_catch_up(name, sender).await
+            && let Some(rejection) = self.wait_for_log_catch_up(name, sender).await
         {
-            return refusal;
+            return rejection;
         }
-        let tracked = redo::track(&client, row, &payload);
-        let answer = self
-            .dispatch(row, Arc::clone(&client), payload, sender.takes_gzip, is_full)
+        let tracked = redo::track_request(&client, row, &payload);
+        let response = self
+            .dispatch(row, Arc::clone(&client), payload, sender.accepts_gzip, is_full)
             .await;
         if let Some(retries) = tracked
-            .filter(|_| answer.is_temporary)
+            .filter(|_| response.is_temporary)
             .and_then(redo::TrackedRequest::store_for_retry)
         {
-            let conversation = Arc::clone(self);
-            self.gateway.stopping.spawn_while_running(async move {
-                let handle = |row, payload| conversation.retry_request(row, Arc::clone(&client), payload);
+            let session = Arc::clone(self);
+            self.gateway.stopping.spawn_until_shutdown(async move {
+                let handle = |row, payload| session.retry_request(row, Arc::clone(&client), payload);
                 retries.run(&client, handle).await;
             });
         }
-        answer
+        response
     }
 
     /// Waits briefly until a starting node can serve configs. Returns the error response if it still cannot.
@@ -281,9 +281,9 @@ impl GrpcSession {
             return None;
         }
         // After an `ErrorResponse`, the SDK would send the next request immediately.
-        let refusal =
+        let rejection =
             ConfigChangeBatchListenResponse::failure(code::STARTING, dispatch::SERVER_STARTING_MESSAGE);
-        Some(EncodedResponse::failed(nacos::frame(&refusal), true))
+        Some(EncodedResponse::failed(nacos::frame(&rejection), true))
     }
 
     /// Retries a rejected request. It counts as in flight, as admission control expects of every request.
@@ -305,19 +305,19 @@ impl GrpcSession {
         row: &'static dispatch::HandlerEntry,
         client: Arc<Client>,
         payload: Payload,
-        takes_gzip: bool,
+        accepts_gzip: bool,
         is_full: bool,
     ) -> EncodedResponse {
         let call = Call {
             client,
             payload,
             gateway: self.gateway.clone(),
-            takes_gzip,
-            who: std::sync::OnceLock::new(),
+            accepts_gzip,
+            identity: std::sync::OnceLock::new(),
             authorization: std::sync::OnceLock::new(),
             admitted: Ok(Duration::ZERO),
         };
-        match self.seat.as_ref().zip(self.gateway.clients()) {
+        match self.admission_slot.as_ref().zip(self.gateway.clients()) {
             Some((slot, clients)) => dispatch::run(row, call, slot, clients, is_full).await,
             None => dispatch::handle(row, call).await,
         }
@@ -325,17 +325,17 @@ impl GrpcSession {
 
     /// Checks this connection against the limits that operators have set.
     pub(super) fn check_limits(&self) -> engine::error::Result<()> {
-        let Some((slot, clients)) = self.seat.as_ref().zip(self.gateway.clients()) else {
+        let Some((slot, clients)) = self.admission_slot.as_ref().zip(self.gateway.clients()) else {
             return Ok(());
         };
         let counted = CountedRequest {
-            from: slot.held.address(),
+            from: slot.counted.address(),
             client: "",
             application: "",
-            asked: ("gRPC", ServerCheckRequest::TYPE),
+            operation: ("gRPC", ServerCheckRequest::TYPE),
             is_write: false,
         };
-        let tally = || clients.busiest.count(&counted, clock::now());
+        let tally = || clients.request_stats.record_request(&counted, clock::now());
         clients.admission.check_connection(slot, tally)
     }
 
@@ -344,17 +344,17 @@ impl GrpcSession {
         if !self.is_registered()
             && let Err(error) = self.check_limits()
         {
-            self.line.disconnect();
+            self.connection.disconnect();
             return EncodedResponse::error(code::OVER_THRESHOLD, &error.to_string());
         }
         // No field of the request is needed, so it is answered even if it cannot be parsed.
         let request: ServerCheckRequest<'_> = payload.read().unwrap_or_default();
-        let answer = ServerCheckResponse {
+        let response = ServerCheckResponse {
             connection_id: (&*self.id).into(),
             support_ability_negotiation: true,
             ..ServerCheckResponse::ok()
         };
-        EncodedResponse::from_frame(nacos::frame(&answer.with_request_id(request.request_id)).into())
+        EncodedResponse::from_frame(nacos::frame(&response.with_request_id(request.request_id)).into())
     }
 
     /// Sends a response and ends the stream.
@@ -363,7 +363,7 @@ impl GrpcSession {
         let Ok(mut stream) = respond.send_response(response_headers(frame.is_compressed()), false) else {
             return;
         };
-        if !self.line.is_blocked() {
+        if !self.connection.is_blocked() {
             stream.reserve_capacity(frame.len());
             if stream.capacity() >= frame.len() {
                 if frame
@@ -377,10 +377,10 @@ impl GrpcSession {
         }
         // Cannot overflow, since messages are far smaller than four gigabytes.
         let room = u32::try_from(frame.len().div_ceil(1 << 10)).unwrap_or(u32::MAX);
-        let Ok(_room) = self.answers.try_acquire_many(room) else {
-            self.gateway.metrics.overrun.fetch_add(1, Ordering::Relaxed);
+        let Ok(_room) = self.response_budget.try_acquire_many(room) else {
+            self.gateway.metrics.rejected_requests.fetch_add(1, Ordering::Relaxed);
             self.gateway.log_client_error(
-                self.line.remote,
+                self.connection.remote,
                 "response was aborted",
                 &"the client is not reading its responses",
             );
@@ -392,7 +392,7 @@ impl GrpcSession {
             .is_err()
         {
             self.gateway.log_client_error(
-                self.line.remote,
+                self.connection.remote,
                 "response was aborted",
                 &"the client read the response too slowly",
             );
@@ -402,7 +402,7 @@ impl GrpcSession {
 
     async fn send_with_flow_control(&self, stream: &mut SendStream<Bytes>, mut frame: Frame) {
         while frame.len() > 0 {
-            self.line.wait_until_unblocked().await;
+            self.connection.wait_until_unblocked().await;
             stream.reserve_capacity(frame.len().min(CHUNK_BYTES));
             let mut room = stream.capacity();
             if room == 0 {
@@ -421,11 +421,11 @@ impl GrpcSession {
         let _ = stream.send_trailers(ok_trailers());
     }
 
-    fn queue_slot(&self) -> MutexGuard<'_, Option<Arc<MessageQueue>>> {
+    fn lock_queue(&self) -> MutexGuard<'_, Option<Arc<MessageQueue>>> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn client_slot(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
+    fn lock_client(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
         self.client.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -434,9 +434,9 @@ impl ConnectionHandler for GrpcSession {
     fn handle(self: Arc<Self>, (request, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
         match request.uri().path() {
             UNARY_PATH => Box::pin(self.handle_unary(request, respond)),
-            STREAM_PATH => stream::begin(self, request, respond),
+            STREAM_PATH => stream::open_stream(self, request, respond),
             _ => {
-                reject(respond, UNIMPLEMENTED);
+                reject_with_status(respond, UNIMPLEMENTED);
                 Box::pin(std::future::ready(()))
             }
         }
@@ -448,7 +448,7 @@ impl ConnectionHandler for GrpcSession {
             client.pushes.fail_all_pending();
         }
         // The stream is also ended for a client that is still registering or never registers.
-        let queue = self.queue_slot().clone();
+        let queue = self.lock_queue().clone();
         if let Some(queue) = queue {
             queue.end();
         }
@@ -468,10 +468,10 @@ impl ConnectionHandler for GrpcSession {
 struct ClientHeaderInfo {
     is_python: bool,
     /// Whether the response may be compressed.
-    takes_gzip: bool,
+    accepts_gzip: bool,
 }
 
-fn is_python(headers: &HeaderMap) -> bool {
+fn is_python_sdk(headers: &HeaderMap) -> bool {
     let agent = headers.get(header::USER_AGENT);
     agent.is_some_and(|agent| agent.as_bytes().starts_with(b"grpc-python"))
 }

@@ -25,7 +25,7 @@ use super::message_queue::MessageQueue;
 use super::session::{GrpcSession, response_headers};
 use domain::config::ClientLabels;
 use engine::cluster::BoxFuture;
-use engine::listener::{GrpcStatus, reject};
+use engine::listener::{GrpcStatus, reject_with_status};
 
 /// Incomplete messages count against the budget as for unary requests, but only beyond this size. Regular messages on
 /// this stream are smaller. If one arrives in two chunks, it must not be rejected because other clients have exhausted
@@ -54,39 +54,39 @@ const ABILITIES: &[&str] = &[
 ];
 
 /// Returns the task of a stream that was just opened.
-pub(super) fn begin(
-    conversation: Arc<GrpcSession>,
+pub(super) fn open_stream(
+    session: Arc<GrpcSession>,
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
 ) -> BoxFuture<'static, ()> {
-    if !conversation.try_claim_stream() {
-        reject(respond, DUPLICATE_STREAM_STATUS);
+    if !session.try_claim_stream() {
+        reject_with_status(respond, DUPLICATE_STREAM_STATUS);
         return Box::pin(ready(()));
     }
     let encoding = Encoding::from_headers(request.headers());
-    let takes_gzip = conversation.gateway.may_compress(request.headers());
+    let takes_gzip = session.gateway.may_compress(request.headers());
     // The client treats the stream as open only after it has received the headers.
     let Ok(stream) = respond.send_response(response_headers(takes_gzip), false) else {
-        conversation.unregister();
+        session.unregister();
         return Box::pin(ready(()));
     };
-    let queue = Arc::new(MessageQueue::new(conversation.line.clone(), stream, takes_gzip));
-    conversation.set_queue(queue.clone());
-    Box::pin(Stream {
+    let queue = Arc::new(MessageQueue::new(session.connection.clone(), stream, takes_gzip));
+    session.set_queue(queue.clone());
+    Box::pin(ClientStream {
         queue: Some(queue),
         client: None,
         body: request.into_body(),
         decoder: FrameDecoder::new(MESSAGE_BYTES_MAX),
         encoding,
         unfinished: None,
-        conversation,
+        session,
         ended: false,
     })
 }
 
 /// The open stream of a client. Dropping it unregisters the client.
-struct Stream {
-    conversation: Arc<GrpcSession>,
+struct ClientStream {
+    session: Arc<GrpcSession>,
     /// The queue until the client is registered; afterwards the client owns it.
     queue: Option<Arc<MessageQueue>>,
     client: Option<Arc<Client>>,
@@ -102,7 +102,7 @@ struct Stream {
 /// A message that was only partly received.
 struct PartialMessage {
     /// Memory reserved for the received part.
-    room: BodyReservation,
+    reservation: BodyReservation,
     /// Deadline for the rest of the message.
     deadline: Pin<Box<Sleep>>,
 }
@@ -110,14 +110,14 @@ struct PartialMessage {
 /// Reason why a stream ends.
 enum StreamEndReason {
     /// The client has ended the stream or disconnected, or the server has already ended it.
-    Over,
+    Closed,
     /// The node is not currently accepting clients.
     Refused(&'static str),
     /// The client has sent a malformed message.
     Malformed(BodyError),
 }
 
-impl Future for Stream {
+impl Future for ClientStream {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
@@ -132,7 +132,7 @@ impl Future for Stream {
     }
 }
 
-impl Stream {
+impl ClientStream {
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<StreamEndReason> {
         for _ in 0..MESSAGES_PER_POLL {
             let queue = match &self.client {
@@ -140,17 +140,17 @@ impl Stream {
                 None => self.queue.as_deref(),
             };
             if queue.is_none_or(|queue| queue.poll_send(cx).is_ready()) {
-                return Poll::Ready(StreamEndReason::Over);
+                return Poll::Ready(StreamEndReason::Closed);
             }
             let unfinished = self.unfinished.as_mut();
             if unfinished.is_some_and(|message| message.deadline.as_mut().poll(cx).is_ready()) {
-                return Poll::Ready(StreamEndReason::Malformed(BodyError::Late));
+                return Poll::Ready(StreamEndReason::Malformed(BodyError::TimedOut));
             }
             match self.body.poll_data(cx) {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Some(Ok(chunk))) => {
                     if self.body.flow_control().release_capacity(chunk.len()).is_err() {
-                        return Poll::Ready(StreamEndReason::Over);
+                        return Poll::Ready(StreamEndReason::Closed);
                     }
                     self.decoder.push(chunk);
                     if let Err(end) = self
@@ -160,7 +160,7 @@ impl Stream {
                         return Poll::Ready(end);
                     }
                 }
-                Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(StreamEndReason::Over),
+                Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(StreamEndReason::Closed),
             }
         }
         cx.waker().wake_by_ref();
@@ -193,15 +193,15 @@ impl Stream {
             return Ok(());
         }
         let unfinished = self.unfinished.get_or_insert_with(|| {
-            let conversation = &self.conversation;
+            let session = &self.session;
             Box::new(PartialMessage {
-                room: BodyReservation::new(&conversation.bodies, &conversation.gateway.bodies),
+                reservation: BodyReservation::new(&session.body_budget, &session.gateway.body_budget),
                 deadline: Box::pin(sleep(BODY_TIMEOUT)),
             })
         });
         match self.decoder.buffered_bytes() {
             ..=UNCOUNTED_BYTES => Ok(()),
-            held => unfinished.room.grow_to(held).map_err(StreamEndReason::Malformed),
+            held => unfinished.reservation.grow_to(held).map_err(StreamEndReason::Malformed),
         }
     }
 
@@ -229,7 +229,7 @@ impl Stream {
         payload: &Payload,
         setup: &ConnectionSetupRequest<'_>,
     ) -> Result<(), StreamEndReason> {
-        let gateway = &self.conversation.gateway;
+        let gateway = &self.session.gateway;
         if gateway.readiness.is_loading() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("this node is starting"));
@@ -239,7 +239,7 @@ impl Stream {
             return Err(StreamEndReason::Refused("this node is stopping"));
         }
         // The Rust SDK sends its `ConnectionSetupRequest` before the server check.
-        if self.client.is_none() && self.conversation.check_limits().is_err() {
+        if self.client.is_none() && self.session.check_limits().is_err() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("too many connections from this address"));
         }
@@ -247,20 +247,20 @@ impl Stream {
         let Some(queue) = self.queue.take() else {
             return Ok(());
         };
-        let line = self.conversation.line.clone();
+        let line = self.session.connection.clone();
         let client = Arc::new(Client::new(
-            self.conversation.id.clone(),
+            self.session.id.clone(),
             line,
-            read_setup(payload, setup, self.conversation.line.remote.ip()),
+            read_setup(payload, setup, self.session.connection.remote.ip()),
             queue,
             gateway.metrics.clone(),
         ));
         if client.setup.version.starts_with(SPLIT_WRITE_CLIENT_PREFIX) {
-            client.line.enable_quick_ack();
+            client.connection.enable_quick_ack();
         }
         debug!(id = %client.id, version = %client.setup.version, "registered client");
         self.client = Some(client.clone());
-        self.conversation.register(client.clone());
+        self.session.register(client.clone());
         // Clients that did not send any abilities do not know this message and would log an error.
         if setup.ability_table.is_some() {
             let sent = client.push_unacknowledged(|id| SetupAckRequest {
@@ -274,23 +274,23 @@ impl Stream {
             // The client waits for this message and would give up without it, so force it to reconnect.
             sent.map_err(|_| StreamEndReason::Refused("failed to send the setup acknowledgement"))?;
         }
-        self.conversation.gateway.on_client_registered(&client);
+        self.session.gateway.on_client_registered(&client);
         Ok(())
     }
 
-    fn log_client_error(&self, why: &dyn std::fmt::Display) {
-        let conversation = &self.conversation;
-        conversation
+    fn log_client_error(&self, reason: &dyn std::fmt::Display) {
+        let session = &self.session;
+        session
             .gateway
-            .record_malformed_request(conversation.line.remote, why);
+            .record_malformed_request(session.connection.remote, reason);
     }
 
     fn end(&mut self, end: StreamEndReason) {
-        let line = &self.conversation.line;
+        let line = &self.session.connection;
         match end {
-            StreamEndReason::Over => {}
-            StreamEndReason::Refused(why) => {
-                debug!(remote = %line.remote, "rejected client registration: {why}");
+            StreamEndReason::Closed => {}
+            StreamEndReason::Refused(reason) => {
+                debug!(remote = %line.remote, "rejected client registration: {reason}");
                 line.disconnect();
             }
             StreamEndReason::Malformed(error) => {
@@ -303,14 +303,14 @@ impl Stream {
         }
         // The registered client's queue is ended when the client is unregistered.
         self.ended = true;
-        self.conversation.unregister();
+        self.session.unregister();
     }
 }
 
-impl Drop for Stream {
+impl Drop for ClientStream {
     fn drop(&mut self) {
         if !self.ended {
-            self.conversation.unregister();
+            self.session.unregister();
         }
     }
 }

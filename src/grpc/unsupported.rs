@@ -54,9 +54,9 @@ pub(super) fn reject_unsupported(payload: &Payload) -> Option<EncodedResponse> {
         .ok()
         .and_then(|request| request.request_id);
     let message = "this AI registry API is not supported by this server";
-    let answer = ErrorResponse::failure(NOT_IMPLEMENTED_CODE, message).with_request_id(id);
+    let response = ErrorResponse::failure(NOT_IMPLEMENTED_CODE, message).with_request_id(id);
     Some(EncodedResponse::failed(
-        nacos::frame_with_type_name(&answer_type, &answer),
+        nacos::frame_with_type_name(&answer_type, &response),
         false,
     ))
 }
@@ -74,7 +74,7 @@ fn response_type(request: &str) -> Option<Cow<'static, str>> {
         .find(|(asked, _)| *asked == request);
     Some(other.map_or_else(
         || format!("{name}Response").into(),
-        |(_, answer)| (*answer).into(),
+        |(_, response)| (*response).into(),
     ))
 }
 

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::dialect::Dialect;
 use super::handler_output::HandlerOutput;
-use super::pages::{PageJson, page};
+use super::pages::{PageJson, parse_page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT};
 use super::routes::{Call, Route, rows};
 use super::{cookie, guard};
@@ -40,34 +40,34 @@ static AUTH_ROWS: &[Route] = rows! {
     Post   "/v1/auth"                           Users       Leader  V1 create_user;
     Put    "/v1/auth"                           OwnPassword Leader  V1 set_password;
     Delete "/v1/auth"                           Users       Leader  V1 delete_user;
-    Get    "/v1/auth"                           Users       Nothing V1 users;
-    Get    "/v1/auth/search"                    Users       Nothing V1 user_names;
+    Get    "/v1/auth"                           Users       Nothing V1 list_users;
+    Get    "/v1/auth/search"                    Users       Nothing V1 search_user_names;
     Post   "/v1/auth/users"                     Users       Leader  V1 create_user;
     Put    "/v1/auth/users"                     OwnPassword Leader  V1 set_password;
     Delete "/v1/auth/users"                     Users       Leader  V1 delete_user;
-    Get    "/v1/auth/users"                     Users       Nothing V1 users;
-    Get    "/v1/auth/users/search"              Users       Nothing V1 user_names;
+    Get    "/v1/auth/users"                     Users       Nothing V1 list_users;
+    Get    "/v1/auth/users/search"              Users       Nothing V1 search_user_names;
     Post   "/v1/auth/roles"                     Users       Leader  V1 assign_role;
     Delete "/v1/auth/roles"                     Users       Leader  V1 remove_role;
-    Get    "/v1/auth/roles"                     Users       Nothing V1 roles;
-    Get    "/v1/auth/roles/search"              Users       Nothing V1 role_names;
+    Get    "/v1/auth/roles"                     Users       Nothing V1 list_roles;
+    Get    "/v1/auth/roles/search"              Users       Nothing V1 search_role_names;
     Post   "/v1/auth/permissions"               Users       Leader  V1 grant_permission;
     Delete "/v1/auth/permissions"               Users       Leader  V1 revoke_permission;
-    Get    "/v1/auth/permissions"               Users       Nothing V1 permissions;
+    Get    "/v1/auth/permissions"               Users       Nothing V1 list_permissions;
     Post   "/v3/auth/user/login"                Open        Nothing V3 login;
     Post   "/v3/auth/user/admin"                Open        Nothing V3 create_first_admin;
     Post   "/v3/auth/user"                      Users       Leader  V3 create_user;
     Put    "/v3/auth/user"                      OwnPassword Leader  V3 set_password;
     Delete "/v3/auth/user"                      Users       Leader  V3 delete_user;
-    Get    "/v3/auth/user/list"                 Users       Nothing V3 users;
-    Get    "/v3/auth/user/search"               Users       Nothing V3 user_names;
+    Get    "/v3/auth/user/list"                 Users       Nothing V3 list_users;
+    Get    "/v3/auth/user/search"               Users       Nothing V3 search_user_names;
     Post   "/v3/auth/role"                      Users       Leader  V3 assign_role;
     Delete "/v3/auth/role"                      Users       Leader  V3 remove_role;
-    Get    "/v3/auth/role/list"                 Users       Nothing V3 roles;
-    Get    "/v3/auth/role/search"               Users       Nothing V3 role_names;
+    Get    "/v3/auth/role/list"                 Users       Nothing V3 list_roles;
+    Get    "/v3/auth/role/search"               Users       Nothing V3 search_role_names;
     Post   "/v3/auth/permission"                Users       Leader  V3 grant_permission;
     Delete "/v3/auth/permission"                Users       Leader  V3 revoke_permission;
-    Get    "/v3/auth/permission/list"           Users       Nothing V3 permissions;
+    Get    "/v3/auth/permission/list"           Users       Nothing V3 list_permissions;
     Get    "/v3/auth/permission"                Users       Nothing V3 has_permission;
 };
 
@@ -78,7 +78,7 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
     let user = params.required("username")?.to_owned();
     let password = params.required("password")?.to_owned();
     let (from, strict) = (
-        guard::address(request),
+        guard::trusted_client_ip(request),
         request.header(cookie::CONSOLE_HEADER).is_some(),
     );
     let services = Arc::clone(services);
@@ -153,7 +153,7 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     let password = call.params.get("password").map(str::to_owned);
     let code = call.params.get("setupCode").unwrap_or_default().to_owned();
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
+    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
     Ok(HandlerOutput::deferred(async move {
         if services.access.is_initialized() {
             return Ok(admin_exists_reply(dialect));
@@ -205,20 +205,20 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
         call.params.required("username")?.to_owned(),
         call.params.required("newPassword")?.to_owned(),
     );
-    let is_own = matches!(&call.who, Identity::User(name) if **name == *user);
+    let is_own = matches!(&call.identity, Identity::User(name) if **name == *user);
     let access = &call.services.access;
     if access.requires_auth(ApiArea::Access)
         && !is_own
-        && let Err(denied) = access.check_permission(&call.who, &AccessRequirement::Administrator)
+        && let Err(denied) = access.check_permission(&call.identity, &AccessRequirement::Administrator)
     {
         return Err(denied.into());
     }
     let keep_tokens = call.params.flag("keepTokens")?.unwrap_or(false);
     let old = call.params.get("oldPassword").map(str::to_owned);
-    if old.is_none() && is_own && cookie::token(call.services, call.request).is_some() {
+    if old.is_none() && is_own && cookie::session_token(call.services, call.request).is_some() {
         return Err(Error::missing_parameter("oldPassword"));
     }
-    let from = guard::address(call.request);
+    let from = guard::trusted_client_ip(call.request);
     run_access_change(call, "update user ok!", move |services, caller| async move {
         let access = &services.access;
         if let Some(old) = old {
@@ -305,7 +305,7 @@ where
 }
 
 /// GET `/users`.
-fn users(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
     list_access_page(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
         let shown = |user: String| json!({"username": user, "password": ""});
@@ -314,17 +314,17 @@ fn users(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/roles`.
-fn roles(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
     list_access_page(call, |access, wanted, page| {
         access
             .accounts
-            .bindings(wanted, page)
+            .role_bindings(wanted, page)
             .map(|(role, user)| json!({"role": role, "username": user}))
     })
 }
 
 /// GET `/permissions`: a list of permissions, or (v1, without `search`) whether a certain one exists.
-fn permissions(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     if call.route.dialect != Dialect::V3 && call.params.get("search").is_none() {
         return has_permission(call);
     }
@@ -354,20 +354,20 @@ fn list_access_page(
     let wanted = AccessFilter {
         user: call.params.get("username").unwrap_or_default(),
         role: call.params.get("role").unwrap_or_default(),
-        parts: call.params.get("search") == Some("blur"),
+        is_substring: call.params.get("search") == Some("blur"),
         ignores_case: call.params.flag("ignoreCase")?.unwrap_or(false),
     };
-    let page = page(&call.params, None)?;
+    let page = parse_page(&call.params, None)?;
     let found = list(&call.services.access, &wanted, page);
     call.reply(PageJson::from(found))
 }
 
 /// GET `/users/search`: names that contain a substring, for autocompletion.
-fn user_names(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_user_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("username")?;
     let wanted = AccessFilter {
         user: part,
-        parts: true,
+        is_substring: true,
         ..AccessFilter::default()
     };
     let names = call
@@ -380,18 +380,18 @@ fn user_names(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/roles/search`.
-fn role_names(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("role")?;
     let wanted = AccessFilter {
         role: part,
-        parts: true,
+        is_substring: true,
         ..AccessFilter::default()
     };
     let mut names: Vec<_> = call
         .services
         .access
         .accounts
-        .bindings(&wanted, name_search_page())
+        .role_bindings(&wanted, name_search_page())
         .items
         .into_iter()
         .map(|(role, _)| role)

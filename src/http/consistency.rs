@@ -11,7 +11,7 @@ const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.
 pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     let readiness = &call.services.cluster.readiness;
-    if call.route.needs != RequiredData::Log
+    if call.route.required_data != RequiredData::Log
         || !readiness.is_lagging()
         || requested_consistency(call) == Some(Consistency::Local)
     {
@@ -24,7 +24,7 @@ pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
 /// that first compares with the state. On stale state, such a write could succeed as a no-op.
 pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
     let route = call.route;
-    match (route.verb, route.needs) {
+    match (route.method, route.required_data) {
         (Verb::Get, needs) => {
             (needs != RequiredData::Nothing || route.access == Access::Users)
                 && requested_consistency(call) == Some(Consistency::Linearizable)

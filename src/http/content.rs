@@ -28,12 +28,12 @@ const BUFFERED_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug)]
 pub(super) enum Content {
     /// A complete body.
-    Whole(Full<Bytes>),
+    Full(Full<Bytes>),
     /// A complete body in several buffers. The large buffer is shared with other responses.
-    Pieces(VecDeque<Bytes>),
+    Buffers(VecDeque<Bytes>),
     /// A streamed body. If there is an error, or the writer is dropped before the end, the connection is closed, so a
     /// client cannot mistake a truncated response for a complete one.
-    Parts(mpsc::Receiver<io::Result<Part>>),
+    Stream(mpsc::Receiver<io::Result<BodyChunk>>),
     /// The body of an expensive read. It holds its permit until the last byte is written to the socket.
     Counted(Box<Content>, Arc<ExpensiveReadPermit>),
 }
@@ -41,7 +41,7 @@ pub(super) enum Content {
 /// Bytes of a [`Content::Counted`] on their way to the socket.
 struct CountedBytes {
     bytes: Bytes,
-    _room: Arc<ExpensiveReadPermit>,
+    _permit: Arc<ExpensiveReadPermit>,
 }
 
 impl AsRef<[u8]> for CountedBytes {
@@ -50,32 +50,32 @@ impl AsRef<[u8]> for CountedBytes {
     }
 }
 
-/// A message from a [`PartWriter`] to the response body.
+/// A message from a [`ChunkWriter`] to the response body.
 #[derive(Debug)]
-pub(super) enum Part {
+pub(super) enum BodyChunk {
     Bytes(Bytes),
     End,
 }
 
 impl Content {
     /// Creates a streamed body and its writer. The writer must be used on a blocking thread.
-    fn parts() -> (PartWriter, Content) {
+    fn streamed() -> (ChunkWriter, Content) {
         let (parts, receiver) = mpsc::channel(PARTS_MAX);
-        let writer = PartWriter {
+        let writer = ChunkWriter {
             parts,
-            gathered: BytesMut::new(),
+            buffer: BytesMut::new(),
         };
-        (writer, Content::Parts(receiver))
+        (writer, Content::Stream(receiver))
     }
 
     /// A body that `write` produces on a blocking thread while the first chunks are being sent.
     pub(super) fn from_writer(
-        write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static,
+        write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static,
     ) -> Content {
-        let (mut writer, content) = Content::parts();
+        let (mut writer, content) = Content::streamed();
         tokio::task::spawn_blocking(move || {
-            let made = write(&mut writer);
-            writer.end(made);
+            let created = write(&mut writer);
+            writer.end(created);
         });
         content
     }
@@ -84,39 +84,39 @@ impl Content {
 /// A body of unknown length: buffered while it is small, and streamed once it grows large.
 #[derive(Debug)]
 pub(super) struct AdaptiveBodyWriter {
-    gathered: BytesMut,
+    buffer: BytesMut,
     /// Receives the body, or an error that occurred before its first chunk. `None` once streaming has
     /// started.
     content: Option<oneshot::Sender<Result<Content>>>,
-    parts: Option<PartWriter>,
+    parts: Option<ChunkWriter>,
 }
 
 impl AdaptiveBodyWriter {
     /// Creates a writer and a receiver for its body. The writer blocks, so it must be used on a blocking thread.
     pub(super) fn new() -> (AdaptiveBodyWriter, oneshot::Receiver<Result<Content>>) {
-        let (content, made) = oneshot::channel();
+        let (content, created) = oneshot::channel();
         let draft = AdaptiveBodyWriter {
-            gathered: BytesMut::new(),
+            buffer: BytesMut::new(),
             content: Some(content),
             parts: None,
         };
-        (draft, made)
+        (draft, created)
     }
 
     /// Writes a value as JSON.
     ///
     /// # Errors
     /// The value cannot be written, or the client has closed the connection.
-    pub(super) fn json(&mut self, value: &impl serde::Serialize) -> Result<()> {
+    pub(super) fn write_json(&mut self, value: &impl serde::Serialize) -> Result<()> {
         serde_json::to_writer(self, value).map_err(|error| Error::Internal(error.to_string()))
     }
 
     /// Ends the body. An error becomes the response, or closes the connection if chunks were already sent.
-    pub(super) fn end(mut self, made: Result<()>) {
+    pub(super) fn end(mut self, created: Result<()>) {
         if let Some(parts) = self.parts {
-            return parts.end(made.map_err(io::Error::other));
+            return parts.end(created.map_err(io::Error::other));
         }
-        let whole = made.map(|()| Content::Whole(Full::new(self.gathered.split().freeze())));
+        let whole = created.map(|()| Content::Full(Full::new(self.buffer.split().freeze())));
         if let Some(content) = self.content {
             // Sending fails if the client has closed the connection; nothing is left to do then.
             drop(content.send(whole));
@@ -129,14 +129,14 @@ impl Write for AdaptiveBodyWriter {
         if let Some(parts) = &mut self.parts {
             return parts.write(bytes);
         }
-        self.gathered.extend_from_slice(bytes);
-        if self.gathered.len() > BUFFERED_BYTES_MAX
+        self.buffer.extend_from_slice(bytes);
+        if self.buffer.len() > BUFFERED_BYTES_MAX
             && let Some(content) = self.content.take()
         {
-            let (mut parts, body) = Content::parts();
+            let (mut parts, body) = Content::streamed();
             let sent = content.send(Ok(body));
             sent.map_err(|_| io::Error::from(io::ErrorKind::BrokenPipe))?;
-            parts.gathered = self.gathered.split();
+            parts.buffer = self.buffer.split();
             parts.flush()?;
             self.parts = Some(parts);
         }
@@ -144,13 +144,13 @@ impl Write for AdaptiveBodyWriter {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.parts.as_mut().map_or(Ok(()), PartWriter::flush)
+        self.parts.as_mut().map_or(Ok(()), ChunkWriter::flush)
     }
 }
 
 impl Default for Content {
     fn default() -> Content {
-        Content::Whole(Full::default())
+        Content::Full(Full::default())
     }
 }
 
@@ -163,40 +163,40 @@ impl Body for Content {
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         match &mut *self {
-            Content::Whole(whole) => {
+            Content::Full(whole) => {
                 let frame = ready!(Pin::new(whole).poll_frame(context));
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
-            Content::Pieces(pieces) => Poll::Ready(pieces.pop_front().map(|piece| Ok(Frame::data(piece)))),
-            Content::Parts(parts) => Poll::Ready(match ready!(parts.poll_recv(context)) {
-                Some(Ok(Part::Bytes(bytes))) => Some(Ok(Frame::data(bytes))),
-                Some(Ok(Part::End)) => None,
+            Content::Buffers(pieces) => Poll::Ready(pieces.pop_front().map(|piece| Ok(Frame::data(piece)))),
+            Content::Stream(parts) => Poll::Ready(match ready!(parts.poll_recv(context)) {
+                Some(Ok(BodyChunk::Bytes(bytes))) => Some(Ok(Frame::data(bytes))),
+                Some(Ok(BodyChunk::End)) => None,
                 Some(Err(error)) => Some(Err(error)),
                 None => Some(Err(io::ErrorKind::UnexpectedEof.into())),
             }),
             Content::Counted(content, room) => Pin::new(&mut **content).poll_frame(context).map_ok(|frame| {
-                let _room = Arc::clone(room);
-                frame.map_data(|bytes| Bytes::from_owner(CountedBytes { bytes, _room }))
+                let _permit = Arc::clone(room);
+                frame.map_data(|bytes| Bytes::from_owner(CountedBytes { bytes, _permit }))
             }),
         }
     }
 
     fn is_end_stream(&self) -> bool {
         match self {
-            Content::Whole(whole) => whole.is_end_stream(),
-            Content::Pieces(pieces) => pieces.is_empty(),
-            Content::Parts(_) => false,
+            Content::Full(whole) => whole.is_end_stream(),
+            Content::Buffers(pieces) => pieces.is_empty(),
+            Content::Stream(_) => false,
             Content::Counted(content, _) => content.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Content::Whole(whole) => whole.size_hint(),
-            Content::Pieces(pieces) => {
+            Content::Full(whole) => whole.size_hint(),
+            Content::Buffers(pieces) => {
                 SizeHint::with_exact(pieces.iter().map(|piece| piece.len() as u64).sum())
             }
-            Content::Parts(_) => SizeHint::default(),
+            Content::Stream(_) => SizeHint::default(),
             Content::Counted(content, _) => content.size_hint(),
         }
     }
@@ -204,34 +204,34 @@ impl Body for Content {
 
 /// Streams a response body in chunks. Blocks while the client is reading too slowly.
 #[derive(Debug)]
-pub(super) struct PartWriter {
-    parts: mpsc::Sender<io::Result<Part>>,
-    gathered: BytesMut,
+pub(super) struct ChunkWriter {
+    parts: mpsc::Sender<io::Result<BodyChunk>>,
+    buffer: BytesMut,
 }
 
-impl PartWriter {
-    /// Ends the body. If `made` is an error, the connection is closed instead.
-    pub(super) fn end(mut self, made: io::Result<()>) {
-        let end = made.and_then(|()| self.flush()).map(|()| Part::End);
+impl ChunkWriter {
+    /// Ends the body. If `created` is an error, the connection is closed instead.
+    pub(super) fn end(mut self, created: io::Result<()>) {
+        let end = created.and_then(|()| self.flush()).map(|()| BodyChunk::End);
         // Sending fails if the client has closed the connection; nothing is left to do then.
         drop(self.parts.blocking_send(end));
     }
 }
 
-impl Write for PartWriter {
+impl Write for ChunkWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.gathered.extend_from_slice(bytes);
-        if self.gathered.len() >= PART_BYTES {
+        self.buffer.extend_from_slice(bytes);
+        if self.buffer.len() >= PART_BYTES {
             self.flush()?;
         }
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        if self.gathered.is_empty() {
+        if self.buffer.is_empty() {
             return Ok(());
         }
-        let part = Part::Bytes(self.gathered.split().freeze());
+        let part = BodyChunk::Bytes(self.buffer.split().freeze());
         let sent = self.parts.blocking_send(Ok(part));
         sent.map_err(|_| io::ErrorKind::BrokenPipe.into())
     }
@@ -243,8 +243,8 @@ mod tests {
 
     use super::*;
 
-    async fn received_bytes(write: impl FnOnce(PartWriter) + Send + 'static) -> io::Result<usize> {
-        let (writer, content) = Content::parts();
+    async fn received_bytes(write: impl FnOnce(ChunkWriter) + Send + 'static) -> io::Result<usize> {
+        let (writer, content) = Content::streamed();
         let work = tokio::task::spawn_blocking(move || write(writer));
         let body = content.collect().await.map(|body| body.to_bytes().len());
         work.await.expect("no panic");
@@ -254,8 +254,8 @@ mod tests {
     #[tokio::test]
     async fn only_ended_body_is_complete() {
         let whole = received_bytes(|mut writer| {
-            let made = writer.write_all(&vec![7; 1 << 20]);
-            writer.end(made);
+            let created = writer.write_all(&vec![7; 1 << 20]);
+            writer.end(created);
         });
         assert_eq!(whole.await.expect("a body"), 1 << 20);
         let dropped = received_bytes(|mut writer| writer.write_all(b"half").expect("room"));

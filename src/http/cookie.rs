@@ -13,12 +13,12 @@ use crate::service::Services;
 pub(super) const CONSOLE_HEADER: &str = "x-rnacos-console";
 
 /// The token from the console's cookie.
-pub(super) fn token<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
+pub(super) fn session_token<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
     request.header(CONSOLE_HEADER)?;
-    value(request, &services.node.session_cookie_name())
+    cookie_value(request, &services.node.session_cookie_name())
 }
 
-fn value<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
+fn cookie_value<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
     let cookies = request.headers.get_all(COOKIE).iter();
     let cookies = cookies.filter_map(|value| value.to_str().ok());
     let mut pairs = cookies
@@ -39,7 +39,7 @@ pub(super) fn set_session_cookie(services: &Services, token: &str, seconds: u32,
 /// The cookie that holds the SSO login state while the user is at the identity provider. It grants no access, so it
 /// needs no [`CONSOLE_HEADER`].
 pub(super) fn sso_state<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
-    value(request, &sso_state_cookie_name(services))
+    cookie_value(request, &sso_state_cookie_name(services))
 }
 
 /// Sets the SSO state cookie, or removes it if the value is empty. The provider's page redirects back to this server,

@@ -20,9 +20,9 @@ const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test
 pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let (node, request) = (&call.services.node, call.request);
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
-    let why = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
+    let reason = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
         "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"
-    } else if call.who == Identity::Nobody
+    } else if call.identity == Identity::Anonymous
         && is_write_route(call.route)
         && is_cross_site(request)
         && !request.header("origin").is_some_and(is_allowed)
@@ -33,7 +33,7 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
         return None;
     };
     Some(Box::new(
-        call.route.dialect.rejection_reply(StatusCode::FORBIDDEN, why),
+        call.route.dialect.rejection_reply(StatusCode::FORBIDDEN, reason),
     ))
 }
 
@@ -42,7 +42,7 @@ fn is_write_route(route: &Route) -> bool {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
         Access::OperatorWrite => true,
         Access::ConfigRead | Access::ConfigList | Access::NamingRead | Access::NamingList => false,
-        _ => route.verb != Verb::Get && !route.path.ends_with("/login"),
+        _ => route.method != Verb::Get && !route.path.ends_with("/login"),
     }
 }
 

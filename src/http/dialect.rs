@@ -41,7 +41,7 @@ pub(super) enum Dialect {
 /// A value in the envelope of an API version.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-pub(super) enum Enveloped<T> {
+pub(super) enum ResponseEnvelope<T> {
     Without(T),
     Rest(RestResult<T>),
     Result(ResultV2<T>),
@@ -65,11 +65,11 @@ impl Dialect {
         }
     }
 
-    pub(super) fn envelope<T>(self, value: T) -> Enveloped<T> {
+    pub(super) fn envelope<T>(self, value: T) -> ResponseEnvelope<T> {
         match self {
-            Dialect::V1Config | Dialect::V1Naming | Dialect::V1 | Dialect::Plain => Enveloped::Without(value),
-            Dialect::V1Core | Dialect::V2Core => Enveloped::Rest(RestResult::ok(value)),
-            Dialect::V2 | Dialect::V3 => Enveloped::Result(ResultV2::ok(value)),
+            Dialect::V1Config | Dialect::V1Naming | Dialect::V1 | Dialect::Plain => ResponseEnvelope::Without(value),
+            Dialect::V1Core | Dialect::V2Core => ResponseEnvelope::Rest(RestResult::ok(value)),
+            Dialect::V2 | Dialect::V3 => ResponseEnvelope::Result(ResultV2::ok(value)),
         }
     }
 
@@ -81,9 +81,9 @@ impl Dialect {
     /// Like [`Dialect::reply`], for a value that is already JSON.
     pub(super) fn reply_json(self, value: Bytes) -> Reply {
         let beginning: &[u8] = match self.envelope(()) {
-            Enveloped::Without(()) => return reply::reply(StatusCode::OK, Some(self.content_type()), value),
-            Enveloped::Rest(_) => br#"{"code":200,"message":null,"data":"#,
-            Enveloped::Result(_) => br#"{"code":0,"message":"success","data":"#,
+            ResponseEnvelope::Without(()) => return reply::reply(StatusCode::OK, Some(self.content_type()), value),
+            ResponseEnvelope::Rest(_) => br#"{"code":200,"message":null,"data":"#,
+            ResponseEnvelope::Result(_) => br#"{"code":0,"message":"success","data":"#,
         };
         if value.len() >= SHARED_JSON_BYTES_MIN {
             return reply::with_buffers(
@@ -105,14 +105,14 @@ impl Dialect {
         let text = serde_json::to_string(&self.envelope(object));
         let mut head = text.map_err(|error| Error::Internal(error.to_string()))?;
         // The object is the last field of an envelope.
-        let braces = if matches!(self.envelope(()), Enveloped::Without(())) {
+        let braces = if matches!(self.envelope(()), ResponseEnvelope::Without(())) {
             "}"
         } else {
             "}}"
         };
         head.truncate(head.len() - braces.len());
         let head = format!("{head},\"{name}\":");
-        let shared = json.shared_prefix().into_iter().chain([json.rest()]).cloned();
+        let shared = json.shared_prefix().into_iter().chain([json.suffix()]).cloned();
         let pieces = [head.into()].into_iter().chain(shared).chain([braces.into()]);
         Ok(reply::with_buffers(self.content_type(), pieces))
     }
@@ -144,12 +144,12 @@ impl Dialect {
     }
 
     /// Renders an error.
-    pub(super) fn render(self, error: &Error) -> Reply {
+    pub(super) fn render_error(self, error: &Error) -> Reply {
         let status = |status: u16| StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         if matches!(error, Error::Illegal(_)) && !matches!(self, Dialect::Plain | Dialect::V3) {
             // In Nacos 2, these errors come from a filter that is the same for both API versions. The response has a
             // content type only below /v1/cs.
-            let TextError { status: code, text } = api_code::v1(error);
+            let TextError { status: code, text } = api_code::to_v1_error(error);
             let content_type = (self == Dialect::V1Config).then_some(JSON_UTF8);
             let mut reply = reply::reply(status(code), content_type, text);
             reply::no_cache(reply.headers_mut());
@@ -159,26 +159,26 @@ impl Dialect {
         let coded =
             |error: CodedError| with_result_code(status(error.status), error.code, error.message, error.data);
         match self {
-            Dialect::V1Config | Dialect::V1 | Dialect::V1Core => text(api_code::v1(error)),
-            Dialect::V1Naming => text(api_code::v1_naming(error)),
+            Dialect::V1Config | Dialect::V1 | Dialect::V1Core => text(api_code::to_v1_error(error)),
+            Dialect::V1Naming => text(api_code::to_v1_naming_error(error)),
             // A server error with the error text as its message, as recorded from Nacos.
             Dialect::V2 | Dialect::V2Core | Dialect::V3 if matches!(error, Error::Unreadable { .. }) => {
-                let error = api_code::v2(error);
+                let error = api_code::to_v2_error(error);
                 reply::with_result_code(status(error.status), error.code, &error.data, ())
             }
-            Dialect::V2 | Dialect::V2Core => coded(api_code::v2(error)),
-            Dialect::V3 => coded(api_code::v3(error)),
+            Dialect::V2 | Dialect::V2Core => coded(api_code::to_v2_error(error)),
+            Dialect::V3 => coded(api_code::to_v3_error(error)),
             Dialect::Plain => text(TextError {
-                status: api_code::status(error),
-                text: api_code::text_of(error),
+                status: api_code::http_status(error),
+                text: api_code::error_message(error),
             }),
         }
     }
 
     /// The error for a wrong method. In most API versions its status is 500, as recorded from Nacos.
     pub(super) fn render_wrong_method(self, method: &str, path: &str) -> Reply {
-        let method = api_code::quoted(method);
-        let caused = |text: String| format!("caused: {};", api_code::escape(&text));
+        let method = api_code::truncate_input(method);
+        let caused = |text: String| format!("caused: {};", api_code::escape_html(&text));
         match self {
             Dialect::V1Config | Dialect::V1Naming | Dialect::V1 | Dialect::V1Core => {
                 let text = caused(format!("Request method '{method}' not supported"));
@@ -203,7 +203,7 @@ impl Dialect {
 
 /// An error in the format of the route's API version.
 pub(super) fn error_reply(dialect: Dialect, error: &Error) -> Reply {
-    let mut reply = dialect.render(error);
+    let mut reply = dialect.render_error(error);
     if error.is_retryable() {
         reply
             .headers_mut()

@@ -46,16 +46,16 @@ impl Call<'_> {
     }
 
     /// Starts a response only once a permit is available. `bytes` is the maximum memory needed to build it.
-    pub(super) fn run_with_read_permit(&self, bytes: usize, answer: HandlerOutput) -> Result<HandlerOutput> {
-        let HandlerOutput::Later(making) = answer else {
-            return Ok(answer);
+    pub(super) fn run_with_read_permit(&self, bytes: usize, response: HandlerOutput) -> Result<HandlerOutput> {
+        let HandlerOutput::Pending(making) = response else {
+            return Ok(response);
         };
-        let (clients, address) = (Arc::clone(&self.services.clients), guard::address(self.request));
+        let (clients, address) = (Arc::clone(&self.services.clients), guard::trusted_client_ip(self.request));
         Ok(HandlerOutput::deferred(async move {
-            let mut room = clients.expensive.acquire(address, bytes).await?;
+            let mut room = clients.expensive_reads.acquire(address, bytes).await?;
             // The work cannot be cancelled, so it runs in its own task, which holds the permit even if the client
             // disconnects.
-            let made = clients.tasks.spawn(async move {
+            let created = clients.tasks.spawn(async move {
                 let started = clock::now();
                 let mut reply = making.await?;
                 reply
@@ -69,7 +69,7 @@ impl Call<'_> {
                 room.shrink_to(length);
                 Ok(reply.map(|content| Content::Counted(Box::new(content), Arc::new(room))))
             });
-            made.await
+            created.await
                 .unwrap_or_else(|error| Err(Error::Internal(error.to_string())))
         }))
     }
@@ -77,7 +77,7 @@ impl Call<'_> {
 
 /// The additional cost of a response, in units of simple reads, based on its size and on the duration of an expensive
 /// read.
-pub(super) fn cost(reply: &Reply) -> usize {
+pub(super) fn response_cost(reply: &Reply) -> usize {
     let worked = reply.extensions().get::<ExpensiveReadDuration>();
     let by_time = worked.map_or(0, |ExpensiveReadDuration(time)| time.as_micros() / SIMPLE_READ_US);
     reply.body().size_hint().lower() as usize / RESPONSE_BYTES_PER_COST_UNIT + by_time as usize

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use super::multipart::MultipartFields;
-use crate::api_code::quoted;
+use crate::api_code::truncate_input;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Error;
 
@@ -40,11 +40,11 @@ pub(super) enum FormError {
     #[error(
         "form part {} is not valid UTF-8, or does not match its declared charset: save the file as UTF-8, or specify \
          its charset (curl: -F 'content=@file;type=text/plain;charset=gbk')",
-        quoted(.0)
+        truncate_input(.0)
     )]
     Charset(String),
     /// A part uses an encoding such as base64, which RFC 7578 no longer allows in forms.
-    #[error("form part {} uses Content-Transfer-Encoding, which is not supported: send it unencoded", quoted(.0))]
+    #[error("form part {} uses Content-Transfer-Encoding, which is not supported: send it unencoded", truncate_input(.0))]
     TransferEncoding(String),
 }
 
@@ -72,7 +72,7 @@ pub(super) struct Params<'a> {
     files: Vec<Cow<'a, str>>,
     /// Records the names that a handler reads, which a test compares with docs/openapi.json.
     #[cfg(feature = "openapi")]
-    pub(super) recorder: super::recorder::Recorder,
+    pub(super) recorder: super::recorder::ParameterRecorder,
 }
 
 impl<'a> Params<'a> {
@@ -115,7 +115,7 @@ impl<'a> Params<'a> {
     }
 
     /// Sets the API version, which determines the parameter names for namespace and group.
-    pub(super) fn of(self, version: ApiVersion) -> Params<'a> {
+    pub(super) fn with_api_version(self, version: ApiVersion) -> Params<'a> {
         Params { version, ..self }
     }
 
@@ -149,7 +149,7 @@ impl<'a> Params<'a> {
         kind: &'static str,
     ) -> engine::error::Result<Option<Number>> {
         let text = self.get(name).map(str::trim).filter(|text| !text.is_empty());
-        text.map(|text| number(text, kind)).transpose()
+        text.map(|text| parse_numeric_param(text, kind)).transpose()
     }
 
     /// Joins all values of the first of these parameters that is present: `ids=1,2&ids=3` yields `1,2,3`.
@@ -169,7 +169,7 @@ impl<'a> Params<'a> {
     }
 
     /// The elements of a list, without blank ones.
-    pub(super) fn elements(&self, name: &str) -> Vec<String> {
+    pub(super) fn list_elements(&self, name: &str) -> Vec<String> {
         let list = self.list(&[name]).unwrap_or_default();
         let texts = list.split(',').map(str::trim).filter(|text| !text.is_empty());
         texts.map(str::to_owned).collect()
@@ -253,7 +253,7 @@ impl<'a> Params<'a> {
 }
 
 /// Parses a number. `kind` is the name of its type in the error, as Nacos writes it.
-pub(super) fn number<Number: FromStr>(text: &str, kind: &'static str) -> engine::error::Result<Number> {
+pub(super) fn parse_numeric_param<Number: FromStr>(text: &str, kind: &'static str) -> engine::error::Result<Number> {
     text.trim().parse().map_err(|_| Error::Unreadable {
         kind,
         text: text.to_owned(),
@@ -315,7 +315,7 @@ fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
 pub(super) struct NamespaceSpelling(&'static str);
 
 impl NamespaceSpelling {
-    pub(super) fn of(self, key: &ConfigKey) -> &str {
+    pub(super) fn namespace_for(self, key: &ConfigKey) -> &str {
         Some(key.namespace())
             .filter(|id| !id.is_empty())
             .unwrap_or(self.0)
@@ -340,7 +340,7 @@ mod tests {
     #[test]
     fn parameter_of_api_version_takes_precedence() {
         let read = |query: &'static str, version| {
-            let params = Params::parse(query.as_bytes(), b"").unwrap().of(version);
+            let params = Params::parse(query.as_bytes(), b"").unwrap().with_api_version(version);
             (
                 params.namespace().map(str::to_owned),
                 params.group().map(str::to_owned),
@@ -365,7 +365,7 @@ mod tests {
     #[test]
     fn repeated_parameter_is_ambiguous() {
         let ambiguous = |query: &'static str| {
-            let params = Params::parse(query.as_bytes(), b"").unwrap().of(ApiVersion::V3);
+            let params = Params::parse(query.as_bytes(), b"").unwrap().with_api_version(ApiVersion::V3);
             params.first_ambiguous_param().map(str::to_owned)
         };
         for clear in [

@@ -30,7 +30,7 @@ use engine::error::Result;
 /// The protected area of a route; `None` if the route is open to everyone. Routes for configs and services need the
 /// same permissions everywhere, but the area depends on the path: `/v3/admin` belongs to administration and
 /// `/v3/console` to access control.
-fn area(route: &Route) -> Option<ApiArea> {
+fn api_area(route: &Route) -> Option<ApiArea> {
     let by_class = match route.access {
         Access::Open => return None,
         Access::ConfigRead
@@ -60,14 +60,14 @@ pub(super) fn is_audited(route: &Route) -> bool {
     match route.access {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
         Access::OperatorWrite => true,
-        Access::NamespaceWrite | Access::Users | Access::OwnPassword => route.verb != Verb::Get,
+        Access::NamespaceWrite | Access::Users | Access::OwnPassword => route.method != Verb::Get,
         _ => false,
     }
 }
 
 /// Checks the permissions for a route. Names are parsed by the same functions as in the handlers, so that both refer to
 /// the same resource.
-fn check(
+fn check_route_permissions(
     access: &service::Access,
     who: &Identity,
     class: Access,
@@ -75,7 +75,7 @@ fn check(
 ) -> std::result::Result<(), AccessDenied> {
     let permit = |needs: AccessRequirement<'_>| access.check_permission(who, &needs);
     let one_config = |action| {
-        let name = names::config(params);
+        let name = names::raw_config_name(params);
         match name.key() {
             Ok(key) => permit(AccessRequirement::Resource(Resource::config(&key), action)),
             // The name is incomplete or invalid. A missing part then requires permission for all its values.
@@ -96,7 +96,7 @@ fn check(
             }
         }
     };
-    let service = |action| match names::service(params).key() {
+    let service = |action| match names::raw_service_name(params).key() {
         Ok(key) => permit(AccessRequirement::Resource(Resource::service(&key), action)),
         Err(_) => {
             let namespace = NamespaceId::from(params.get("namespaceId"));
@@ -115,7 +115,7 @@ fn check(
         Access::Open => Ok(()),
         Access::ConfigRead => one_config(Action::Read),
         Access::ConfigWrite => one_config(Action::Write),
-        Access::ConfigReadOrList if names::is_list(params) => permit(AccessRequirement::Login),
+        Access::ConfigReadOrList if names::is_list_request(params) => permit(AccessRequirement::Login),
         Access::ConfigReadOrList => one_config(Action::Read),
         Access::NamingRead => service(Action::Read),
         Access::NamingWrite => service(Action::Write),
@@ -136,7 +136,7 @@ fn check(
 pub(super) fn is_checked_by_handler(call: &Call<'_>) -> bool {
     match call.route.access {
         Access::Checked | Access::Shown | Access::ConfigList | Access::NamingList => true,
-        Access::ConfigReadOrList => names::is_list(&call.params),
+        Access::ConfigReadOrList => names::is_list_request(&call.params),
         _ => false,
     }
 }
@@ -151,11 +151,11 @@ pub(super) async fn authorize_request(
     request: &Request,
     params: &Params<'_>,
 ) -> std::result::Result<(Identity, Option<Authorization>), Box<Reply>> {
-    let Some(area) = area(route) else {
-        return Ok((Identity::Nobody, None));
+    let Some(area) = api_area(route) else {
+        return Ok((Identity::Anonymous, None));
     };
     let check = || identify_and_check(services, area, route, request, params);
-    match route.verb {
+    match route.method {
         Verb::Get => check().await.map(|(who, _)| (who, None)),
         _ => services.access.authorize(area, check).await,
     }
@@ -172,11 +172,11 @@ async fn identify_and_check(
     let access = &services.access;
     let is_observed = area == ApiArea::Applications && access.is_recording_unauthorized_requests();
     if !access.requires_auth(area) && !is_observed {
-        return Ok((Identity::Nobody, false));
+        return Ok((Identity::Anonymous, false));
     }
     let basic = basic_auth_credentials(request);
-    let credentials = credentials(services, request, params, basic.as_ref());
-    let (from, by_password) = (address(request), credentials.token.is_none());
+    let credentials = request_credentials(services, request, params, basic.as_ref());
+    let (from, by_password) = (trusted_client_ip(request), credentials.token.is_none());
     if route.access == Access::Shown && services.ai.store.is_public {
         // A client with valid credentials sees more than an anonymous one.
         let who = access.identify(&credentials, from).await;
@@ -184,15 +184,15 @@ async fn identify_and_check(
     }
     let attempt = async || match access.identify(&credentials, from).await {
         Ok(who) => {
-            let checked = check(access, &who, route.access, params);
-            let is_outside = area != ApiArea::Applications && access.is_only_for_applications(&who);
+            let checked = check_route_permissions(access, &who, route.access, params);
+            let is_outside = area != ApiArea::Applications && access.is_console_login_denied(&who);
             let checked = match is_outside {
                 true => Err(AccessDenied::OnlyForApplications),
                 false => checked,
             };
             (who, checked)
         }
-        Err(denied) => (Identity::Nobody, Err(denied)),
+        Err(denied) => (Identity::Anonymous, Err(denied)),
     };
     let (mut who, mut checked) = attempt().await;
     if let Err(denied) = checked
@@ -206,11 +206,11 @@ async fn identify_and_check(
     let (user, reason) = access.explain_rejection(&who, &credentials, denied);
     let refusable = unauthorized_request(route, request, &user);
     if is_observed {
-        access.observed.record_served(&refusable, reason);
+        access.unauthorized_requests.record_served(&refusable, reason);
         return Ok((who, by_password));
     }
     if area == ApiArea::Applications {
-        access.observed.record_rejected(&refusable, reason);
+        access.unauthorized_requests.record_rejected(&refusable, reason);
     }
     // No user can log in before an administrator exists. Applications get the Nacos messages.
     let is_early = denied == AccessDenied::NoUser
@@ -238,7 +238,7 @@ fn basic_auth_credentials(request: &Request) -> Option<(String, String)> {
 
 /// The credentials of a request. A token may be in a parameter or in a header; user and password can replace it
 /// (nacos-protocol.md, "Authentication").
-fn credentials<'a>(
+fn request_credentials<'a>(
     services: &Services,
     request: &'a Request,
     params: &'a Params<'_>,
@@ -254,7 +254,7 @@ fn credentials<'a>(
         .get("accessToken")
         .or_else(|| request.header("accessToken"))
         .or(bearer.filter(|_| basic.is_none()))
-        .or_else(|| cookie::token(services, request));
+        .or_else(|| cookie::session_token(services, request));
     let identity = services.access.identity_header();
     Credentials {
         token: token.filter(|token| !token.is_empty()),
@@ -270,8 +270,8 @@ fn credentials<'a>(
 }
 
 /// The token of a request, whether or not its route needs one.
-pub(super) fn token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
-    credentials(call.services, call.request, &call.params, None).token
+pub(super) fn request_token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
+    request_credentials(call.services, call.request, &call.params, None).token
 }
 
 /// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses
@@ -314,11 +314,11 @@ fn unauthorized_request<'a>(
     user: &'a str,
 ) -> UnauthorizedRequest<'a> {
     UnauthorizedRequest {
-        from: address(request),
+        from: trusted_client_ip(request),
         client: request.header("user-agent").unwrap_or_default(),
-        application: request.application(),
+        application: request.application_name(),
         user,
-        asked: (route.verb.as_str(), route.path),
+        operation: (route.method.as_str(), route.path),
     }
 }
 
@@ -345,29 +345,29 @@ impl Call<'_> {
     /// The caller's identity, in the form that the service layer uses.
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
-        let area = area(self.route).unwrap_or_default();
+        let area = api_area(self.route).unwrap_or_default();
         // `authorize_request` has already recorded clients without credentials, and the permissions that it checked.
         let is_recorded = area == ApiArea::Applications
-            && self.who != Identity::Nobody
+            && self.identity != Identity::Anonymous
             && is_checked_by_handler(self)
             && (access.is_recording_unauthorized_requests() || access.requires_auth(area));
         let asked = is_recorded.then(|| RequestInfo {
             client: self.request.header("user-agent").unwrap_or_default().to_owned(),
-            application: self.request.application().to_owned(),
-            method: self.route.verb.as_str(),
+            application: self.request.application_name().to_owned(),
+            method: self.route.method.as_str(),
             request: self.route.path.to_owned(),
         });
         Caller {
-            who: self.who.clone(),
-            address: Some(address(self.request)),
+            identity: self.identity.clone(),
+            address: Some(trusted_client_ip(self.request)),
             ip: self.request.client_ip(),
             area,
-            asked: asked.map(Arc::new),
-            routing: ReleaseOptions {
+            request_info: asked.map(Arc::new),
+            release_options: ReleaseOptions {
                 emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
                 ..ReleaseOptions::default()
             },
-            waited: self.waited,
+            queue_time: self.queue_time,
             authorization: self.authorization.clone(),
         }
     }
@@ -375,9 +375,9 @@ impl Call<'_> {
 
 /// The address of the client for comparisons: that of the connection, or the one reported by a trusted proxy. Other
 /// information is not trusted.
-pub(super) fn address(request: &Request) -> IpAddr {
+pub(super) fn trusted_client_ip(request: &Request) -> IpAddr {
     match request.proxying {
         ProxyInfo::Forwarded(address) => address.to_canonical(),
-        ProxyInfo::Unchecked | ProxyInfo::Direct | ProxyInfo::Translated => request.peer.ip().to_canonical(),
+        ProxyInfo::Unchecked | ProxyInfo::Direct | ProxyInfo::Nat => request.peer.ip().to_canonical(),
     }
 }

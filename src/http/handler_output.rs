@@ -16,12 +16,12 @@ pub(super) enum HandlerOutput {
     /// The complete response.
     Ready(Reply),
     /// A response that must wait for the cluster or for a blocking thread.
-    Later(Pin<Box<dyn Future<Output = Result<Reply>> + Send>>),
+    Pending(Pin<Box<dyn Future<Output = Result<Reply>> + Send>>),
 }
 
 impl HandlerOutput {
     pub(super) fn deferred(reply: impl Future<Output = Result<Reply>> + Send + 'static) -> HandlerOutput {
-        HandlerOutput::Later(Box::pin(reply))
+        HandlerOutput::Pending(Box::pin(reply))
     }
 
     /// Runs work that reads tables or many configs on a blocking thread.
@@ -45,11 +45,11 @@ impl HandlerOutput {
     ) -> HandlerOutput {
         let services = Arc::clone(services);
         HandlerOutput::deferred(async move {
-            let (draft, content) = AdaptiveBodyWriter::new();
+            let (writer, content) = AdaptiveBodyWriter::new();
             tokio::task::spawn_blocking(move || {
-                let mut list = ListResponseWriter { draft, dialect };
+                let mut list = ListResponseWriter { writer, dialect };
                 let written = write(&services, &mut list);
-                list.draft.end(written);
+                list.writer.end(written);
             });
             let ended = |_| Err(Error::Internal("failed to write the complete list".to_owned()));
             let content = content.await.unwrap_or_else(ended)?;
@@ -60,7 +60,7 @@ impl HandlerOutput {
 
 /// The response to a list query, which is streamed as it is written.
 pub(super) struct ListResponseWriter {
-    draft: AdaptiveBodyWriter,
+    writer: AdaptiveBodyWriter,
     dialect: Dialect,
 }
 
@@ -70,6 +70,6 @@ impl ListResponseWriter {
     /// # Errors
     /// The value cannot be written, or the client has closed the connection.
     pub(super) fn reply(&mut self, value: impl Serialize) -> Result<()> {
-        self.draft.json(&self.dialect.envelope(value))
+        self.writer.write_json(&self.dialect.envelope(value))
     }
 }

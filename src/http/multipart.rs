@@ -33,12 +33,12 @@ impl<'a> MultipartFields<'a> {
     /// # Errors
     /// The boundary is missing in the header or in the body.
     pub(super) fn new(content_type: &[u8], body: &'a [u8]) -> Result<MultipartFields<'a>, FormError> {
-        let boundary = parameter(content_type, b"boundary").filter(|boundary| !boundary.is_empty());
+        let boundary = header_parameter(content_type, b"boundary").filter(|boundary| !boundary.is_empty());
         let delimiter = [b"\r\n--", boundary.ok_or(FormError::NoBoundary)?.as_ref()].concat();
         // The first delimiter has no line break before it, unless there is a preamble.
         let first = delimiter.get(2..).unwrap_or_default();
-        let at_once = body.strip_prefix(first).and_then(end_of_line);
-        let rest = at_once.or_else(|| Some(split(body, &delimiter)?.1));
+        let at_once = body.strip_prefix(first).and_then(bytes_after_boundary);
+        let rest = at_once.or_else(|| Some(split_at_delimiter(body, &delimiter)?.1));
         let rest = Some(rest.ok_or(FormError::Unfinished)?);
         let mut parts = MultipartFields {
             rest,
@@ -54,9 +54,9 @@ impl<'a> MultipartFields<'a> {
         self.rest = self.rest.filter(|rest| !rest.starts_with(b"--"));
     }
 
-    fn read(&mut self, from: &'a [u8]) -> Result<Part<'a>, FormError> {
+    fn read_part(&mut self, from: &'a [u8]) -> Result<Part<'a>, FormError> {
         // A part without headers begins with an empty line, whose line break also ends the line of the delimiter.
-        let (part, rest) = split(from, &self.delimiter).ok_or(FormError::Unfinished)?;
+        let (part, rest) = split_at_delimiter(from, &self.delimiter).ok_or(FormError::Unfinished)?;
         self.rest = Some(rest);
         self.stop_at_closing_delimiter();
         let end = memmem::find(part, b"\r\n\r\n").ok_or(FormError::NoName)?;
@@ -78,7 +78,7 @@ impl<'a> MultipartFields<'a> {
     /// The body is incomplete, or a part has no name.
     pub(super) fn file(mut self) -> Result<Option<&'a [u8]>, FormError> {
         while let Some(from) = self.rest.take() {
-            let part = self.read(from)?;
+            let part = self.read_part(from)?;
             if part.name()? == FILE_PART_NAME {
                 return Ok(Some(part.value));
             }
@@ -94,7 +94,7 @@ impl<'a> Iterator for MultipartFields<'a> {
         loop {
             let from = self.rest.take()?;
             let field = self
-                .read(from)
+                .read_part(from)
                 .and_then(|part| Ok((part.is_file(), part.field()?)));
             match field {
                 Ok((_, None)) => {}
@@ -115,17 +115,17 @@ impl<'a> Iterator for MultipartFields<'a> {
 
 /// Splits the body at the next delimiter. The second part begins with the line break after the delimiter, which belongs
 /// to the headers, or with the dashes of the closing delimiter.
-fn split<'a>(body: &'a [u8], delimiter: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
+fn split_at_delimiter<'a>(body: &'a [u8], delimiter: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     let mut found = memmem::find_iter(body, delimiter);
     found.find_map(|at| {
-        let rest = end_of_line(body.get(at + delimiter.len()..)?)?;
+        let rest = bytes_after_boundary(body.get(at + delimiter.len()..)?)?;
         Some((body.get(..at)?, rest))
     })
 }
 
 /// The bytes after a boundary, if the boundary is complete: it must be followed by optional whitespace and a line
 /// break, which is kept, or by two dashes. Otherwise it is a content line that only starts like a boundary.
-fn end_of_line(rest: &[u8]) -> Option<&[u8]> {
+fn bytes_after_boundary(rest: &[u8]) -> Option<&[u8]> {
     if rest.starts_with(b"--") {
         return Some(rest);
     }
@@ -158,7 +158,7 @@ impl<'a> Part<'a> {
 
     fn name(&self) -> Result<Cow<'a, str>, FormError> {
         let disposition = self.header(b"content-disposition");
-        let name = disposition.and_then(|value| parameter(value, b"name"));
+        let name = disposition.and_then(|value| header_parameter(value, b"name"));
         let name = match name.ok_or(FormError::NoName)? {
             Cow::Borrowed(name) => std::str::from_utf8(name).ok().map(Cow::Borrowed),
             Cow::Owned(name) => String::from_utf8(name).ok().map(Cow::Owned),
@@ -168,7 +168,7 @@ impl<'a> Part<'a> {
 
     fn is_file(&self) -> bool {
         let disposition = self.header(b"content-disposition");
-        disposition.is_some_and(|value| parameter(value, b"filename").is_some())
+        disposition.is_some_and(|value| header_parameter(value, b"filename").is_some())
     }
 
     /// Name and value as text; `None` for [`FILE_PART_NAME`].
@@ -184,7 +184,7 @@ impl<'a> Part<'a> {
         }
         let charset = self
             .header(b"content-type")
-            .and_then(|value| parameter(value, b"charset"));
+            .and_then(|value| header_parameter(value, b"charset"));
         match decode_text(self.value, charset.as_deref()) {
             Some(value) => Ok(Some((name, value))),
             None => Err(FormError::Charset(name.into_owned())),
@@ -204,7 +204,7 @@ fn decode_text<'a>(value: &'a [u8], charset: Option<&[u8]>) -> Option<Cow<'a, st
 
 /// A parameter in the value of a header: `name=value` or `name="value"`, where quotes and backslashes may be escaped by
 /// a backslash.
-fn parameter<'a>(header: &'a [u8], name: &[u8]) -> Option<Cow<'a, [u8]>> {
+fn header_parameter<'a>(header: &'a [u8], name: &[u8]) -> Option<Cow<'a, [u8]>> {
     let mut rest = header.get(header.iter().position(|byte| *byte == b';')?..)?;
     while let Some(tail) = rest.strip_prefix(b";") {
         let key_end = tail.iter().position(|byte| matches!(byte, b'=' | b';'))?;

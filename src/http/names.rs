@@ -12,8 +12,8 @@ use domain::config::Client;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, reserved_names, validate};
 use engine::error::{Error, Result};
 
-/// The unvalidated name of a config. A handler that needs a valid one calls [`Call::config`].
-pub(super) fn config<'a>(params: &'a Params<'_>) -> RawConfigName<'a> {
+/// The unvalidated name of a config. A handler that needs a valid one calls [`Call::config_key`].
+pub(super) fn raw_config_name<'a>(params: &'a Params<'_>) -> RawConfigName<'a> {
     RawConfigName {
         namespace: params.namespace().or_else(|| {
             // Only import requests use this parameter name.
@@ -25,8 +25,8 @@ pub(super) fn config<'a>(params: &'a Params<'_>) -> RawConfigName<'a> {
     }
 }
 
-/// The unvalidated name of a service. A handler calls [`Call::service`].
-pub(super) fn service<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
+/// The unvalidated name of a service. A handler calls [`Call::service_key`].
+pub(super) fn raw_service_name<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
     ServiceName {
         namespace: params.get("namespaceId"),
         group: params.get("groupName"),
@@ -44,15 +44,15 @@ pub(super) fn export_format(params: &Params<'_>) -> Option<ManifestFormat> {
 }
 
 /// True if a GET `/v1/cs/configs` request is a list query. The list contains only the configs that the caller may read.
-pub(super) fn is_list(params: &Params<'_>) -> bool {
+pub(super) fn is_list_request(params: &Params<'_>) -> bool {
     params.get("search").is_some() || export_format(params).is_some()
 }
 
 impl Call<'_> {
     /// The config in the request. In API v3, missing and blank names cause the same error. Names that are not allowed
     /// for new configs are rejected unless such a config exists, so that it can still be read and deleted.
-    pub(super) fn config(&self) -> Result<ConfigKey> {
-        let name = config(&self.params);
+    pub(super) fn config_key(&self) -> Result<ConfigKey> {
+        let name = raw_config_name(&self.params);
         if self.route.dialect.version() != ApiVersion::V3 {
             return name.key();
         }
@@ -78,17 +78,17 @@ impl Call<'_> {
     }
 
     /// The service in the request.
-    pub(super) fn service(&self) -> Result<ServiceKey> {
-        service(&self.params).key()
+    pub(super) fn service_key(&self) -> Result<ServiceKey> {
+        raw_service_name(&self.params).key()
     }
 
-    /// Like [`Call::service`], for v1 and v2 routes where the Java server's framework reports a missing name with a
+    /// Like [`Call::service_key`], for v1 and v2 routes where the Java server's framework reports a missing name with a
     /// different message. In v3 there is no difference.
     pub(super) fn service_with_spring_errors(&self) -> Result<ServiceKey> {
         if self.params.get("serviceName").is_none() {
             return Err(Error::missing_parameter("serviceName"));
         }
-        self.service()
+        self.service_key()
     }
 
     /// The namespace of services in the request.

@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
-use super::recorder::Recorder;
+use super::recorder::ParameterRecorder;
 use super::reply::CodedJson;
 use super::routes::{Call, Route, Verb};
 
@@ -21,7 +21,7 @@ pub type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
 #[derive(Debug)]
 pub struct Operation {
     /// Method of the route.
-    pub verb: Verb,
+    pub method: Verb,
     /// Path of the route.
     pub path: &'static str,
     /// The `operationId`. Generated clients name their functions after it, so it must not change.
@@ -77,7 +77,7 @@ pub enum Response {
 }
 
 /// True for the routes that must have a description: those that Nacos does not have, and the login that they need.
-pub fn is_described(route: &Route) -> bool {
+pub fn requires_description(route: &Route) -> bool {
     route.path.contains("/rnacos") || route.path == "/v3/auth/user/login"
 }
 
@@ -121,14 +121,14 @@ impl<T: JsonSchema> JsonSchema for Encoded<T> {
 
 /// The parameters that the handler of an operation has read in this process, whether or not the requests had them.
 pub fn parameters_read(operation: &Operation) -> BTreeSet<String> {
-    Recorder::new(operation.verb.as_str(), operation.path).names()
+    ParameterRecorder::new(operation.method.as_str(), operation.path).names()
 }
 
 /// Starts recording the parameters of a described route. Call it just before the handler, because access control also
 /// reads parameters.
 pub(super) fn record_parameters(mut call: Call<'_>) -> Call<'_> {
-    if is_described(call.route) {
-        call.params.recorder = Recorder::new(call.route.verb.as_str(), call.route.path);
+    if requires_description(call.route) {
+        call.params.recorder = ParameterRecorder::new(call.route.method.as_str(), call.route.path);
     }
     call
 }
@@ -154,7 +154,7 @@ macro_rules! operations {
         $verb:ident $path:literal $id:ident $(($body:ty))? $([$($group:ident),+])? $({$($own:tt)+})? => $response:expr;
     )*) => {
         &[$($crate::http::openapi::Operation {
-            verb: $crate::http::routes::Verb::$verb,
+            method: $crate::http::routes::Verb::$verb,
             path: $path,
             id: stringify!($id),
             description: &[$($line),+],

@@ -12,7 +12,7 @@ use engine::error::{Error, Result};
 pub(super) const DEFAULT_PAGE: PageRequest = PageRequest { number: 1, size: 100 };
 
 /// `pageNo` and `pageSize` in API v1 and v2. If there is no default, both are required.
-pub(super) fn page(params: &Params<'_>, default: Option<PageRequest>) -> Result<PageRequest> {
+pub(super) fn parse_page(params: &Params<'_>, default: Option<PageRequest>) -> Result<PageRequest> {
     let kind = if default.is_some() {
         "java.lang.Integer"
     } else {
@@ -39,7 +39,7 @@ pub(super) fn page(params: &Params<'_>, default: Option<PageRequest>) -> Result<
 }
 
 /// `pageNo` and `pageSize` in API v3. Both are optional.
-pub(super) fn page_v3(params: &Params<'_>) -> Result<PageRequest> {
+pub(super) fn parse_page_v3(params: &Params<'_>) -> Result<PageRequest> {
     let number = |name: &'static str, default: usize| {
         let text = params.get(name).map(str::trim).filter(|text| !text.is_empty());
         let Some(text) = text else { return Ok(default) };
@@ -87,7 +87,7 @@ pub(super) struct PageJson<Items> {
 
 impl<T> PageJson<Vec<T>> {
     /// A page whose items are produced during serialization, so that a long page uses little memory.
-    pub(super) fn lazy<'a, Shown: Serialize + 'a>(
+    pub(super) fn with_lazy_items<'a, Shown: Serialize + 'a>(
         page: &'a Page<T>,
         show: impl Fn(&'a T) -> Shown + Clone + 'a,
     ) -> PageJson<impl Serialize + 'a> {
@@ -111,7 +111,7 @@ impl<T> From<Page<T>> for PageJson<Vec<T>> {
     }
 }
 
-pub(super) fn window(page: PageRequest) -> ListRange {
+pub(super) fn page_range(page: PageRequest) -> ListRange {
     ListRange {
         skip: page.offset(),
         take: page.size,
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn page_parameters_are_parsed_like_java_server() {
-        let read = |query: &str, default| page(&Params::parse(query.as_bytes(), b"").unwrap(), default);
+        let read = |query: &str, default| parse_page(&Params::parse(query.as_bytes(), b"").unwrap(), default);
         let wanted = |number, size| Ok(PageRequest { number, size });
         assert_eq!(read("pageNo=2&pageSize=10", None), wanted(2, 10));
         assert_eq!(read("pageNo=1&pageSize=1000000", None), wanted(1, 1_000_000));
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn pages_have_defaults_and_start_at_one() {
-        let read = |query: &str| page_v3(&Params::parse(query.as_bytes(), b"").unwrap());
+        let read = |query: &str| parse_page_v3(&Params::parse(query.as_bytes(), b"").unwrap());
         assert_eq!(read("pageNo=&x=1"), Ok(DEFAULT_PAGE));
         let wanted = |number, size| Ok(PageRequest { number, size });
         assert_eq!(read("pageNo=2&pageSize=9999"), wanted(2, 9_999));

@@ -11,11 +11,11 @@ static NAMES: Mutex<BTreeMap<RouteKey, BTreeSet<String>>> = Mutex::new(BTreeMap:
 
 /// Records the parameter names that one route reads. The default recorder does nothing.
 #[derive(Debug, Default)]
-pub(super) struct Recorder(Option<RouteKey>);
+pub(super) struct ParameterRecorder(Option<RouteKey>);
 
-impl Recorder {
-    pub(super) fn new(method: &'static str, path: &'static str) -> Recorder {
-        Recorder(Some((method, path)))
+impl ParameterRecorder {
+    pub(super) fn new(method: &'static str, path: &'static str) -> ParameterRecorder {
+        ParameterRecorder(Some((method, path)))
     }
 
     pub(super) fn record(&self, name: &str) {

@@ -36,13 +36,13 @@ impl Call<'_> {
         let (params, mut caller) = (&self.params, self.caller());
         let at_ms = params.number("atMs", "long")?;
         let is_proposed = params.flag("propose")?.unwrap_or(false) || at_ms.is_some();
-        let routing = &mut caller.routing;
+        let routing = &mut caller.release_options;
         params
             .get("reason")
             .unwrap_or_default()
             .clone_into(&mut routing.reason);
         routing.is_dry_run = params.flag("dryRun")?.unwrap_or(false);
-        routing.series = Some(MultiPartRelease::from_id(params.number("partOf", "long")?));
+        routing.multi_part = Some(MultiPartRelease::from_id(params.number("partOf", "long")?));
         routing.proposal = is_proposed.then_some(ProposalOptions {
             at_ms,
             replaces: None,

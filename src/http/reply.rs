@@ -9,8 +9,8 @@ use http::{HeaderMap, Response, StatusCode};
 use http_body_util::Full;
 use serde::{Serialize, Serializer};
 
-use super::content::{Content, PartWriter};
-use crate::api_code::quoted;
+use super::content::{Content, ChunkWriter};
+use crate::api_code::truncate_input;
 
 /// A response that has not been sent yet.
 pub(super) type Reply = Response<Content>;
@@ -29,7 +29,7 @@ const X_CONTENT_TYPE_OPTIONS: HeaderName = HeaderName::from_static("x-content-ty
 
 /// A response with a body and its content type.
 pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body: impl Into<Bytes>) -> Reply {
-    let mut reply = Response::new(Content::Whole(Full::new(body.into())));
+    let mut reply = Response::new(Content::Full(Full::new(body.into())));
     *reply.status_mut() = status;
     if let Some(content_type) = content_type {
         reply.headers_mut().insert(CONTENT_TYPE, content_type);
@@ -71,7 +71,7 @@ pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, dat
 }
 
 /// Status 200 with a JSON Lines body, which is streamed while `write` runs.
-pub(super) fn json_lines(write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static) -> Reply {
+pub(super) fn json_lines(write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static) -> Reply {
     with_content(JSON_LINES, Content::from_writer(write))
 }
 
@@ -85,12 +85,12 @@ pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply
 /// Status 200 with a body that consists of these buffers. They are not copied.
 pub(super) fn with_buffers(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
-    with_content(content_type, Content::Pieces(pieces.collect()))
+    with_content(content_type, Content::Buffers(pieces.collect()))
 }
 
 /// Status 200 with these headers.
 pub(super) fn with_headers(headers: HeaderMap, body: Bytes) -> Reply {
-    let mut reply = Response::new(Content::Whole(Full::new(body)));
+    let mut reply = Response::new(Content::Full(Full::new(body)));
     *reply.headers_mut() = headers;
     reply
 }
@@ -198,7 +198,7 @@ pub(super) fn spring_error(
         status: status.as_u16(),
         error: status.canonical_reason().unwrap_or_default(),
         message,
-        path: quoted(path),
+        path: truncate_input(path),
     };
     json_with_status(status, content_type, &body)
 }

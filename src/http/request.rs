@@ -76,14 +76,14 @@ impl Request {
     /// # Errors
     /// The segment cannot be decoded.
     pub(super) fn last_segment(&self) -> Result<String> {
-        self.segment(0)
+        self.segment_from_end(0)
     }
 
     /// A decoded path segment, counted from the end; the last one has index 0.
     ///
     /// # Errors
     /// The segment cannot be decoded.
-    pub(super) fn segment(&self, from_behind: usize) -> Result<String> {
+    pub(super) fn segment_from_end(&self, from_behind: usize) -> Result<String> {
         let path = self.uri.path();
         let path = path.strip_suffix('/').unwrap_or(path);
         let segment = path.rsplit('/').nth(from_behind).unwrap_or_default();
@@ -107,7 +107,7 @@ impl Request {
 
     /// Name of the application, as sent by the client; may be empty. Unlike other headers, it may contain non-ASCII
     /// characters.
-    pub(super) fn application(&self) -> &str {
+    pub(super) fn application_name(&self) -> &str {
         let name = self.raw_header("client-appname");
         name.and_then(|name| std::str::from_utf8(name.as_bytes()).ok())
             .unwrap_or_default()
@@ -123,7 +123,7 @@ impl Request {
                 None => self.peer.ip(),
             },
             ProxyInfo::Forwarded(address) => address,
-            ProxyInfo::Direct | ProxyInfo::Translated => self.peer.ip(),
+            ProxyInfo::Direct | ProxyInfo::Nat => self.peer.ip(),
         };
         address.to_canonical().to_string()
     }
@@ -141,7 +141,7 @@ impl Request {
     pub(super) fn notification_address(&self, claimed: &str) -> IpAddr {
         match self.proxying {
             ProxyInfo::Forwarded(address) => address,
-            ProxyInfo::Translated => {
+            ProxyInfo::Nat => {
                 domain::model::address::parse_ip(claimed.trim()).unwrap_or(self.peer.ip())
             }
             ProxyInfo::Unchecked | ProxyInfo::Direct => self.peer.ip(),
@@ -258,7 +258,7 @@ pub(super) mod tests {
         let pair = |client: &str, reachable: &str| (client.to_owned(), reachable.to_owned());
         assert_eq!(seen(ProxyInfo::Unchecked), pair("10.2.2.2", "10.0.0.9"));
         assert_eq!(seen(ProxyInfo::Direct), pair("10.0.0.9", "10.0.0.9"));
-        assert_eq!(seen(ProxyInfo::Translated), pair("10.0.0.9", "10.3.3.3"));
+        assert_eq!(seen(ProxyInfo::Nat), pair("10.0.0.9", "10.3.3.3"));
         let forwarded = ProxyInfo::Forwarded(IpAddr::from([10, 4, 4, 4]));
         assert_eq!(seen(forwarded), pair("10.4.4.4", "10.4.4.4"));
     }

@@ -15,22 +15,22 @@ pub(super) enum RouteMatch {
     /// A route with its position in the table. The flag is true if the response must be sent without a body (HEAD).
     Route(usize, &'static Route, bool),
     /// The path exists, but not for this method.
-    OtherMethod(&'static Route),
+    MethodNotAllowed(&'static Route),
     /// The path does not exist.
-    Nothing,
+    NotFound,
 }
 
-type Methods = [Option<usize>; Verb::COUNT];
+type RoutesByMethod = [Option<usize>; Verb::COUNT];
 
-static TABLE: LazyLock<HashMap<&'static str, Methods>> = LazyLock::new(|| {
-    let mut table: HashMap<&'static str, Methods> = HashMap::with_capacity(ROUTES.len());
+static TABLE: LazyLock<HashMap<&'static str, RoutesByMethod>> = LazyLock::new(|| {
+    let mut table: HashMap<&'static str, RoutesByMethod> = HashMap::with_capacity(ROUTES.len());
     for (position, route) in ROUTES.iter().enumerate() {
         let methods = table.entry(route.path).or_insert([None; Verb::COUNT]);
-        let before = methods[route.verb as usize].replace(position);
+        let before = methods[route.method as usize].replace(position);
         assert!(
             before.is_none(),
             "duplicate route {:?} {}",
-            route.verb,
+            route.method,
             route.path
         );
     }
@@ -38,7 +38,7 @@ static TABLE: LazyLock<HashMap<&'static str, Methods>> = LazyLock::new(|| {
 });
 
 /// Paths with a `{key}`, which are not found by comparing complete paths.
-static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static Methods>> = LazyLock::new(|| {
+static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static RoutesByMethod>> = LazyLock::new(|| {
     let mut router = matchit::Router::new();
     for (path, methods) in TABLE.iter().filter(|(path, _)| path.contains('{')) {
         router
@@ -54,8 +54,8 @@ static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static Methods>> = LazyL
 /// stands for any single segment. Paths with doubled slashes, dot segments, `;` or percent escapes do not match. A
 /// proxy that checks permissions by path can therefore never disagree with this server.
 pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
-    let Some((methods, any)) = look_up(path) else {
-        return RouteMatch::Nothing;
+    let Some((methods, any)) = look_up_path(path) else {
+        return RouteMatch::NotFound;
     };
     let (verb, head) = match *method {
         Method::GET => (Verb::Get, false),
@@ -66,16 +66,16 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
         Method::PUT => (Verb::Put, false),
         Method::DELETE => (Verb::Delete, false),
         Method::PATCH => (Verb::Patch, false),
-        _ => return RouteMatch::OtherMethod(any),
+        _ => return RouteMatch::MethodNotAllowed(any),
     };
     let row = |verb: Verb| methods[verb as usize].and_then(|at| Some((at, ROUTES.get(at)?)));
     match row(verb).or_else(|| row(Verb::Get).filter(|_| ANY_METHOD_PATHS.contains(&any.path))) {
         Some((at, route)) => RouteMatch::Route(at, route, head),
-        None => RouteMatch::OtherMethod(any),
+        None => RouteMatch::MethodNotAllowed(any),
     }
 }
 
-fn look_up(path: &str) -> Option<(&'static Methods, &'static Route)> {
+fn look_up_path(path: &str) -> Option<(&'static RoutesByMethod, &'static Route)> {
     let exact = TABLE.get(strip_context_path(path));
     let methods = exact.or_else(|| {
         let path = strip_context_path(path.strip_suffix('/').unwrap_or(path));
@@ -89,7 +89,7 @@ fn look_up(path: &str) -> Option<(&'static Methods, &'static Route)> {
 
 /// The methods of a path for the `Allow` header.
 pub(super) fn allowed_methods(path: &str) -> String {
-    let Some((methods, any)) = look_up(path) else {
+    let Some((methods, any)) = look_up_path(path) else {
         return String::new();
     };
     if ANY_METHOD_PATHS.contains(&any.path) {
@@ -97,7 +97,7 @@ pub(super) fn allowed_methods(path: &str) -> String {
     }
     let verbs = methods.iter().flatten().filter_map(|at| ROUTES.get(*at));
     verbs
-        .map(|route| route.verb.as_str())
+        .map(|route| route.method.as_str())
         .collect::<Vec<_>>()
         .join(", ")
 }
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn routes_match_with_and_without_context_and_trailing_slash() {
         for (position, route) in ROUTES.iter().enumerate() {
-            let method = Method::from_bytes(route.verb.as_str().as_bytes()).unwrap();
+            let method = Method::from_bytes(route.method.as_str().as_bytes()).unwrap();
             for path in [
                 route.path.to_owned(),
                 format!("/nacos{}", route.path),
@@ -229,12 +229,12 @@ mod tests {
         ));
         assert!(matches!(
             find(&Method::PATCH, "/v1/cs/configs"),
-            RouteMatch::OtherMethod(_)
+            RouteMatch::MethodNotAllowed(_)
         ));
         assert!(matches!(
             find(&Method::POST, "/health"),
-            RouteMatch::OtherMethod(_)
+            RouteMatch::MethodNotAllowed(_)
         ));
-        assert!(matches!(find(&Method::PATCH, "/nothing"), RouteMatch::Nothing));
+        assert!(matches!(find(&Method::PATCH, "/nothing"), RouteMatch::NotFound));
     }
 }

@@ -19,13 +19,13 @@ use engine::error::Result;
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
     /// HTTP method of the route.
-    pub verb: Verb,
+    pub method: Verb,
     /// Path, without the prefix `/nacos`.
     pub path: &'static str,
     /// Permission that a client needs.
     pub access: Access,
     /// Data that the node must have before it can serve the route.
-    pub(super) needs: RequiredData,
+    pub(super) required_data: RequiredData,
     /// Format of responses and errors, and names of parameters.
     pub(super) dialect: Dialect,
     pub(super) handler: Handler,
@@ -35,7 +35,7 @@ impl Route {
     /// True for the routes that load balancers and orchestrators check.
     pub(super) fn is_probe(&self) -> bool {
         let ends = ["/health", "/liveness", "/readiness", "/health/server"];
-        self.verb == Verb::Get
+        self.method == Verb::Get
             && self.access == Access::Open
             && ends.iter().any(|end| self.path.ends_with(end))
     }
@@ -44,7 +44,7 @@ impl Route {
     /// two values, as Nacos 3.3 does, because the first value might name a resource that the client wants to keep.
     pub(super) fn rejects_ambiguous_params(&self) -> bool {
         let copies = ["/clone", "/import", "/export", "/export2"];
-        let is_chosen = self.verb == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
+        let is_chosen = self.method == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
         self.dialect == Dialect::V3 && is_chosen
     }
 }
@@ -141,10 +141,10 @@ pub(super) struct Call<'a> {
     pub(super) request: &'a Request,
     /// The parameters of query and form body, parsed once.
     pub(super) params: Params<'a>,
-    /// The client. [`Identity::Nobody`] if the area of the route requires no authentication.
-    pub(super) who: Identity,
+    /// The client. [`Identity::Anonymous`] if the area of the route requires no authentication.
+    pub(super) identity: Identity,
     /// How long the request waited for admission.
-    pub(super) waited: Duration,
+    pub(super) queue_time: Duration,
     /// See [`crate::service::Caller::authorization`].
     pub(super) authorization: Option<Authorization>,
 }
@@ -218,10 +218,10 @@ pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 macro_rules! rows {
     ($($verb:ident $path:literal $access:ident $needs:ident $dialect:ident $handler:path;)*) => {
         &[$($crate::http::routes::Route {
-            verb: $crate::http::routes::Verb::$verb,
+            method: $crate::http::routes::Verb::$verb,
             path: $path,
             access: $crate::http::routes::Access::$access,
-            needs: $crate::http::routes::RequiredData::$needs,
+            required_data: $crate::http::routes::RequiredData::$needs,
             dialect: $crate::http::dialect::Dialect::$dialect,
             handler: $handler,
         },)*]

@@ -14,7 +14,7 @@ pub(super) mod proxying;
 mod upload;
 mod wire;
 
-pub use acceptor::{HttpAcceptor, Startup};
+pub use acceptor::{HttpAcceptor, StartupState};
 pub use listener::serve;
 
 use super::routes::{Access, Route};

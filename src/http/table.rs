@@ -17,7 +17,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         console::ROWS,
     ];
     let mut routes = topics.concat().concat();
-    routes.sort_by_key(|route| (route.path, route.verb as usize));
+    routes.sort_by_key(|route| (route.path, route.method as usize));
     routes
 });
 
@@ -46,12 +46,12 @@ pub static ANY_METHOD_PATHS: &[&str] = &[
 ];
 
 /// The table of routes in Markdown, for docs/reference/routes.md.
-pub fn markdown() -> String {
+pub fn routes_markdown() -> String {
     let mut text = String::from("| Method | Path below `/nacos` | Access |\n|---|---|---|\n");
     for route in ROUTES.iter() {
         text.push_str(&format!(
             "| {} | `{}` | {:?} |\n",
-            route.verb.as_str(),
+            route.method.as_str(),
             route.path,
             route.access
         ));

@@ -63,18 +63,18 @@ pub struct Access {
     log: ReplicatedLog,
     state: Arc<Reader>,
     /// Batches the ReadIndex requests with which this node catches up before it denies a request.
-    freshness: ReadIndexBatcher,
+    read_index: ReadIndexBatcher,
     settings: settings::Access,
     tokens: TokenCache,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
     /// Requests that were rejected, or would be if logins were required.
-    pub observed: UnauthorizedRequestLog,
+    pub unauthorized_requests: UnauthorizedRequestLog,
     logins: LoginHistory,
     /// Tokens for the command line on this machine.
-    tickets: local_tokens::LocalTokens,
+    local_tokens: local_tokens::LocalTokens,
     /// Authenticates external accounts.
-    company: external_accounts::ExternalAuthenticator,
+    external_auth: external_accounts::ExternalAuthenticator,
 }
 
 /// The unverified credentials that a client sends.
@@ -109,20 +109,20 @@ impl Access {
     pub fn new(
         shared: &SharedDependencies,
         settings: settings::Access,
-        company: external_accounts::ExternalAuthenticator,
+        external_auth: external_accounts::ExternalAuthenticator,
     ) -> Access {
         Access {
             accounts: Accounts::new(shared, &settings),
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            freshness: ReadIndexBatcher::default(),
+            read_index: ReadIndexBatcher::default(),
             tokens: TokenCache::default(),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
-            observed: UnauthorizedRequestLog::default(),
+            unauthorized_requests: UnauthorizedRequestLog::default(),
             logins: LoginHistory::default(),
-            tickets: local_tokens::LocalTokens::default(),
-            company,
+            local_tokens: local_tokens::LocalTokens::default(),
+            external_auth,
             settings,
         }
     }
@@ -205,7 +205,7 @@ impl Access {
         self.requires_auth(ApiArea::Access) && !self.state.access_directory().is_initialized()
     }
 
-    /// Authenticates a client. Missing credentials yield [`Identity::Nobody`]; invalid ones are an error.
+    /// Authenticates a client. Missing credentials yield [`Identity::Anonymous`]; invalid ones are an error.
     ///
     /// # Errors
     /// The reason for which the credentials were rejected.
@@ -218,8 +218,8 @@ impl Access {
             return Ok(Identity::Server);
         }
         if let Some(token) = credentials.token {
-            if self.tickets.is_valid(token) {
-                return Ok(Identity::Machine);
+            if self.local_tokens.is_valid(token) {
+                return Ok(Identity::LocalCli);
             }
             return match TokenHash::from_token(token) {
                 Some(hash) => self.api_token_identity(&hash),
@@ -237,11 +237,11 @@ impl Access {
                 .check_password(user, password, from)
                 .await
                 .map(Identity::User),
-            None => Ok(Identity::Nobody),
+            None => Ok(Identity::Anonymous),
         }
     }
 
-    /// The identity that a token represents, whether or not logins are required. [`Identity::Nobody`] if the token is
+    /// The identity that a token represents, whether or not logins are required. [`Identity::Anonymous`] if the token is
     /// invalid.
     pub async fn token_identity(&self, token: Option<&str>, from: IpAddr) -> Identity {
         let credentials = Credentials {
@@ -253,7 +253,7 @@ impl Access {
 
     /// True for administrators, and for the command line on this machine.
     pub fn is_administrator(&self, who: &Identity) -> bool {
-        *who != Identity::Nobody
+        *who != Identity::Anonymous
             && self
                 .check_permission(who, &AccessRequirement::Administrator)
                 .is_ok()
@@ -279,12 +279,12 @@ impl Access {
     ) -> Result<(), AccessDenied> {
         match (needs, who) {
             (AccessRequirement::Nothing, _)
-            | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
+            | (_, Identity::Server | Identity::LocalCli | Identity::RegistrySync) => {
                 return Ok(());
             }
-            (_, Identity::Nobody) => return Err(self.unauthenticated_error()),
+            (_, Identity::Anonymous) => return Err(self.unauthenticated_error()),
             (AccessRequirement::Login, _) => return Ok(()),
-            (_, Identity::User(_) | Identity::Token(_) | Identity::Program(_)) => {}
+            (_, Identity::User(_) | Identity::Token(_) | Identity::OidcClient(_)) => {}
         }
         let directory = directory();
         let mut roles = who.roles(&directory);
@@ -316,7 +316,7 @@ impl Access {
         kind: Kind,
         namespace: Option<&str>,
     ) -> Result<VisibilityFilter, AccessDenied> {
-        if *who == Identity::Nobody {
+        if *who == Identity::Anonymous {
             return Err(self.unauthenticated_error());
         }
         let directory = self.state.access_directory();
@@ -339,7 +339,7 @@ impl Access {
             | AccessDenied::TooManyFailures
             | AccessDenied::Locked
             | AccessDenied::NameTaken
-            | AccessDenied::CompanySilent
+            | AccessDenied::ProviderUnavailable
             | AccessDenied::NotStored
             | AccessDenied::Starting => false,
         };
@@ -351,8 +351,8 @@ impl Access {
         let round = |ends| self.log.consensus().read_index(ends);
         let deadline = clock::now() + CATCH_UP_TIMEOUT;
         let caught_up = self
-            .freshness
-            .wait_for_read_index(self.freshness.now(), deadline, round);
+            .read_index
+            .wait_for_read_index(self.read_index.read_point(), deadline, round);
         caught_up.await.is_ok()
     }
 

@@ -37,7 +37,7 @@ pub struct ActivityFilter {
     /// Filter by user, action, target and time.
     pub audit: AuditFilter,
     /// Substring of the target, the user, the address, the reason, or the name of an AI registry entry.
-    pub part: SearchPattern,
+    pub search: SearchPattern,
     /// Namespace to match; `None` for all namespaces.
     pub namespace: Option<NamespaceId>,
     /// Resource kinds to include.
@@ -87,7 +87,7 @@ pub struct ActivityPage {
 
 /// The resources that a caller may read.
 struct ReadScope<'a> {
-    rights: &'a CallerPermissions,
+    permissions: &'a CallerPermissions,
     is_administrator: bool,
     configs: VisibilityFilter,
     services: VisibilityFilter,
@@ -104,12 +104,12 @@ impl Services {
     /// Reading from storage fails.
     pub fn activity(
         &self,
-        rights: &CallerPermissions,
+        permissions: &CallerPermissions,
         wanted: &ActivityFilter,
         below: Option<u64>,
         size: usize,
     ) -> Result<ActivityPage> {
-        let mut sight = ReadScope::for_caller(rights);
+        let mut sight = ReadScope::for_caller(permissions);
         let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
         // The rows of one change are consecutive. The filter is applied once all of them have been read.
         let mut open: Option<ActivityEntry> = None;
@@ -151,13 +151,13 @@ impl Services {
     /// Reading from storage fails, or `out` fails.
     pub fn export_activity(
         &self,
-        rights: &CallerPermissions,
+        permissions: &CallerPermissions,
         wanted: &ActivityFilter,
         out: &mut impl Write,
     ) -> io::Result<()> {
         let mut below = None;
         loop {
-            let page = self.activity(rights, wanted, below, EXPORT_BATCH_SIZE);
+            let page = self.activity(permissions, wanted, below, EXPORT_BATCH_SIZE);
             let page = page.map_err(io::Error::other)?;
             for change in &page.items {
                 serde_json::to_writer(&mut *out, change)?;
@@ -293,19 +293,19 @@ impl Services {
             _ => *sight
                 .namespaces
                 .entry(namespace.to_owned())
-                .or_insert_with(|| sight.rights.can_read_namespace(&id)),
+                .or_insert_with(|| sight.permissions.can_read_namespace(&id)),
         })
     }
 }
 
 impl ReadScope<'_> {
-    fn for_caller(rights: &CallerPermissions) -> ReadScope<'_> {
+    fn for_caller(permissions: &CallerPermissions) -> ReadScope<'_> {
         ReadScope {
-            rights,
-            is_administrator: rights.require_administrator().is_ok(),
-            configs: rights.visibility_filter_or_empty(Kind::Config),
-            services: rights.visibility_filter_or_empty(Kind::Naming),
-            ai: rights.visibility_filter_or_empty(Kind::Ai),
+            permissions,
+            is_administrator: permissions.require_administrator().is_ok(),
+            configs: permissions.visibility_filter_or_empty(Kind::Config),
+            services: permissions.visibility_filter_or_empty(Kind::Naming),
+            ai: permissions.visibility_filter_or_empty(Kind::Ai),
             namespaces: HashMap::new(),
         }
     }
@@ -352,7 +352,7 @@ impl ActivityFilter {
             && subject.is_some_and(|(group, _)| group == mcp::MCP_ENDPOINT_GROUP);
         (!is_made || !self.audit.target.is_blank())
             && self.audit.matches(&row.user, &row.action, &row.target, row.at_ms)
-            && texts.into_iter().chain(name).any(|text| self.part.matches(text))
+            && texts.into_iter().chain(name).any(|text| self.search.matches(text))
             && namespace.is_none_or(|wanted| change.namespace_id.as_deref() == Some(wanted))
             && (self.kinds.is_empty() || self.kinds.contains(&change.kind))
             && (self.name.is_none() || self.name == *name)

@@ -32,7 +32,7 @@ use self::index::McpIndex;
 pub use self::mcp::{McpClientKind, McpServers, ServerJson};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::resources::{AiResourceIndex, AiResources};
-pub use self::store::{Store, parse_namespace};
+pub use self::store::{AiStore, parse_namespace};
 use super::base::readiness::Readiness;
 use super::base::shared::SharedDependencies;
 use domain::ai::Object;
@@ -48,7 +48,7 @@ pub struct AiRegistry {
     /// Prompts and skills.
     pub resources: Arc<AiResources>,
     /// Storage and permission checks shared by all parts.
-    pub store: Store,
+    pub store: AiStore,
     readiness: Arc<Readiness>,
 }
 
@@ -56,7 +56,7 @@ impl AiRegistry {
     /// Creates the AI registry. `index` and `applied` must be notified of state changes.
     pub fn new(
         shared: &SharedDependencies,
-        store: Store,
+        store: AiStore,
         index: Arc<McpIndex>,
         applied: Arc<AiResourceIndex>,
     ) -> AiRegistry {
@@ -65,7 +65,7 @@ impl AiRegistry {
             mcp: Arc::new(McpServers {
                 store: store.clone(),
                 index,
-                programs: client_endpoints::ClientEndpointCache::default(),
+                client_endpoints: client_endpoints::ClientEndpointCache::default(),
             }),
             resources: Arc::new(AiResources::new(store.clone(), applied)),
             store,

@@ -27,7 +27,7 @@ pub struct Backups {
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Directory, interval and number of backups to keep; `None` disables automatic backups.
-    plan: Option<settings::Backups>,
+    schedule: Option<settings::Backups>,
     /// Token with which a backup can be downloaded.
     token: Option<settings::Secret>,
     /// Whether unattended backups contain secrets.
@@ -58,7 +58,7 @@ impl Backups {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
-            plan: settings.backups.clone(),
+            schedule: settings.backups.clone(),
             token: settings.backup_token.clone(),
             with_secrets: true,
             results: Mutex::default(),
@@ -86,9 +86,9 @@ impl Backups {
     }
 
     /// Records a successful backup, or the error of a failed one.
-    pub fn record_result(&self, made: Result<(i64, u64), String>) {
+    pub fn record_result(&self, created: Result<(i64, u64), String>) {
         let mut results = self.lock();
-        match made {
+        match created {
             Ok((good_ms, bytes)) => {
                 (results.good_ms, results.bytes) = (good_ms, bytes);
                 results.failure.clear();
@@ -103,7 +103,7 @@ impl Backups {
     pub(super) fn render_metrics(&self, page: &mut Page) {
         let results = self.results();
         // Without automatic backups the metric is omitted, so that no stale-backup alert fires.
-        let good_s = match &self.plan {
+        let good_s = match &self.schedule {
             Some(_) => results.good_ms as f64 / 1_000.0,
             None => f64::NAN,
         };
@@ -117,7 +117,7 @@ impl Backups {
 
     /// Directory, interval and number of automatic backups.
     pub fn schedule(&self) -> Option<&settings::Backups> {
-        self.plan.as_ref()
+        self.schedule.as_ref()
     }
 
     /// Returns whether `given` is the backup token from the settings, and that token is long enough to be safe from
@@ -137,7 +137,7 @@ impl Backups {
     }
 
     /// Maximum size of a backup, in bytes.
-    pub fn bytes_max(&self) -> u64 {
+    pub fn max_backup_bytes(&self) -> u64 {
         self.state.stored_bytes()
     }
 

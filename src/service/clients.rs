@@ -124,7 +124,7 @@ pub trait ClientConnections: Debug + Send + Sync {
 #[derive(Debug)]
 pub struct Clients {
     node: Arc<ThisNode>,
-    others: PeerQuerier,
+    peers: PeerQuerier,
     log: ReplicatedLog,
     metrics: Arc<Metrics>,
     /// Runs client work that must outlive the connection.
@@ -132,41 +132,41 @@ pub struct Clients {
     /// Set by the adapter that holds the connections.
     connected: OnceLock<Arc<dyn ClientConnections>>,
     /// Counts the requests of each client.
-    pub busiest: Arc<ClientRequestStats>,
+    pub request_stats: Arc<ClientRequestStats>,
     /// Admission control, which throttles the requests of some clients.
     pub admission: Arc<Admission>,
     /// The rate limits that operators have set.
     pub limits: Limits,
     /// Bounds searches, exports and downloads.
-    pub expensive: Arc<ExpensiveReadLimiter>,
+    pub expensive_reads: Arc<ExpensiveReadLimiter>,
     /// Recently closed connections.
-    pub departures: RecentDisconnects,
+    pub recent_disconnects: RecentDisconnects,
     /// Large configs that clients are reading, encoded once and shared.
-    pub large_texts: JsonStringCache,
+    pub large_contents: JsonStringCache,
 }
 
 impl Clients {
     /// Creates the service with no clients.
     pub fn new(shared: &SharedDependencies) -> Clients {
-        let (busiest, counts) = (
+        let (request_stats, counts) = (
             Arc::new(ClientRequestStats::new(shared.node.started)),
             Arc::default(),
         );
-        let admission = Arc::new(Admission::new(Arc::clone(&busiest), Arc::clone(&counts)));
+        let admission = Arc::new(Admission::new(Arc::clone(&request_stats), Arc::clone(&counts)));
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Clients {
             log: shared.log.clone(),
             metrics: Arc::clone(&shared.metrics),
             tasks: shared.stopping.clone(),
             limits: Limits::new(shared, Arc::clone(&admission)),
-            expensive: Arc::new(ExpensiveReadLimiter::new(processors, counts)),
+            expensive_reads: Arc::new(ExpensiveReadLimiter::new(processors, counts)),
             admission,
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             connected: OnceLock::new(),
-            busiest,
-            departures: RecentDisconnects::default(),
-            large_texts: JsonStringCache::default(),
+            request_stats,
+            recent_disconnects: RecentDisconnects::default(),
+            large_contents: JsonStringCache::default(),
         }
     }
 
@@ -185,17 +185,17 @@ impl Clients {
 
     /// The clients of this node for which `is_wanted` returns true. It receives the connection ID and the address that
     /// the client reports.
-    pub(super) fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
+    pub(super) fn list_filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
         let connected = self.connected.get();
         connected.map_or_else(Vec::new, |clients| clients.filtered(is_wanted))
     }
 
-    /// Up to `most` clients of this node whose address, application, version or ID contains `part`, sorted by address.
-    pub(super) fn find_matching(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
+    /// Up to `max` clients of this node whose address, application, version or ID contains `part`, sorted by address.
+    pub(super) fn find_matching(&self, part: &str, max: usize) -> Vec<ConnectedClient> {
         let mut found = self.list();
         found.retain(|client| client.matches(part));
         found.sort_by(|one, other| (&one.client_ip, &one.id).cmp(&(&other.client_ip, &other.id)));
-        found.truncate(most);
+        found.truncate(max);
         found
     }
 
@@ -222,16 +222,16 @@ impl Clients {
         &self,
         own: Vec<ConnectedClient>,
         part: &str,
-        most: usize,
+        max: usize,
     ) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
         let here = self.node.id();
         let mut all: Vec<_> = own.into_iter().map(|client| (here, client)).collect();
         let mut silent = Vec::new();
         let question = PeerQuery::Clients {
             part: part.to_owned(),
-            most: Some(most),
+            most: Some(max),
         };
-        for (member, clients) in self.others.query::<Vec<ConnectedClient>>(&question).await {
+        for (member, clients) in self.peers.query::<Vec<ConnectedClient>>(&question).await {
             match clients {
                 Some(clients) => all.extend(clients.into_iter().map(|client| (member.id.0, client))),
                 None => silent.push(member.id.0),
@@ -260,10 +260,10 @@ impl Clients {
         let question = PeerQuery::ClientMetrics(asked.clone());
         let (here, others) = tokio::join!(
             self.local_metrics(&asked),
-            self.others.query::<BTreeMap<String, Value>>(&question),
+            self.peers.query::<BTreeMap<String, Value>>(&question),
         );
-        let is_complete = others.iter().all(|(_, answer)| answer.is_some());
-        let others = others.into_iter().filter_map(|(_, answer)| answer);
+        let is_complete = others.iter().all(|(_, response)| response.is_some());
+        let others = others.into_iter().filter_map(|(_, response)| response);
         let mut all: BTreeMap<_, _> = others.flatten().collect();
         all.extend(here);
         (all, is_complete)
@@ -273,7 +273,7 @@ impl Clients {
     ///
     /// # Errors
     /// There is no client with this ID, or `to` is not an address.
-    pub fn move_one(&self, id: &str, to: Option<&str>) -> Result<()> {
+    pub fn redirect_client(&self, id: &str, to: Option<&str>) -> Result<()> {
         let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
         match clients.is_some_and(|clients| clients.move_one(id, to.as_ref())) {
@@ -286,7 +286,7 @@ impl Clients {
     ///
     /// # Errors
     /// `to` is not an address.
-    pub fn move_all_but(&self, keep: usize, to: Option<&str>) -> Result<usize> {
+    pub fn redirect_excess_clients(&self, keep: usize, to: Option<&str>) -> Result<usize> {
         let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
         Ok(clients.map_or(0, |clients| clients.move_all_but(keep, to.as_ref())))
@@ -294,7 +294,7 @@ impl Clients {
 }
 
 /// True for an `ip:port` that clients can be redirected to.
-pub(super) fn is_address(text: &str) -> bool {
+pub(super) fn is_redirect_address(text: &str) -> bool {
     RedirectTarget::parse(text).is_some()
 }
 

@@ -36,7 +36,7 @@ pub struct Cluster {
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Sends queries to the other members.
-    pub others: PeerQuerier,
+    pub peers: PeerQuerier,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
@@ -44,11 +44,11 @@ pub struct Cluster {
     /// Notices about deadlines that require operator action.
     pub notices: Notices,
     /// Comparison of this node's state with that of other members.
-    agreement: ConsistencyCheck,
+    consistency: ConsistencyCheck,
     /// Load of this node over time.
     pub(super) trends: Trends,
     /// Periods during which other members were unreachable.
-    silences: MemberOutages,
+    outages: MemberOutages,
     /// Addresses of the members for clients.
     server_list: ServerList,
 }
@@ -65,14 +65,14 @@ impl Cluster {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             clients,
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),
             notices,
-            agreement: ConsistencyCheck::new(Arc::clone(&shared.clock)),
+            consistency: ConsistencyCheck::new(Arc::clone(&shared.clock)),
             trends: Trends::default(),
-            silences: MemberOutages::default(),
+            outages: MemberOutages::default(),
             server_list,
         }
     }

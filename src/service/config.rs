@@ -19,10 +19,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use self::history::Histories;
+pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
 use self::request::to_request_error;
-pub use self::request::{NewConfig, NewGray, RawConfigName};
+pub use self::request::{NewConfig, NewGrayVersion, RawConfigName};
 use super::base::caller::Caller;
 use super::base::freshness::ReadIndexBatcher;
 use super::base::log::ReplicatedLog;
@@ -92,7 +92,7 @@ impl ServedVersion {
 #[derive(Debug)]
 pub struct Configs {
     /// The version history of the configs.
-    pub history: Histories,
+    pub history: ConfigHistoryReader,
     /// Listener queries for operators.
     pub listeners: ConfigListenerReports,
     /// Commits every change.
@@ -104,7 +104,7 @@ pub struct Configs {
     namespaces: Namespaces,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,
-    freshness: ReadIndexBatcher,
+    read_index: ReadIndexBatcher,
     metrics: Arc<Metrics>,
     /// Ends waiting requests at shutdown.
     stopping: Shutdown,
@@ -120,20 +120,20 @@ impl Configs {
         settings: settings::Config,
     ) -> Configs {
         Configs {
-            history: Histories {
+            history: ConfigHistoryReader {
                 state: Arc::clone(&shared.state),
             },
             listeners: ConfigListenerReports {
                 state: Arc::clone(&shared.state),
                 push: Arc::clone(&push),
-                others: shared.others.clone(),
+                peers: shared.peers.clone(),
             },
             releases,
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             namespaces: Namespaces::new(shared),
             push,
-            freshness: ReadIndexBatcher::default(),
+            read_index: ReadIndexBatcher::default(),
             quotas: Quotas::new(shared),
             metrics: Arc::clone(&shared.metrics),
             stopping: shared.stopping.clone(),
@@ -166,7 +166,7 @@ impl Configs {
     }
 
     fn build_publication(&self, key: ConfigKey, new: NewConfig<'_>, caller: &Caller) -> Publication {
-        let variant = new.version_selector();
+        let version = new.version_selector();
         let NewConfig {
             name: _,
             content,
@@ -212,12 +212,12 @@ impl Configs {
             effect: given(effect),
             schema: given(schema),
             encrypted_data_key: owned(encrypted_data_key),
-            expectation: match cas_md5.map(str::trim) {
+            precondition: match cas_md5.map(str::trim) {
                 Some(text) if !text.is_empty() => cas_precondition(text),
                 _ => PublishPrecondition::None,
             },
-            variant,
-            earlier: Vec::new(),
+            version,
+            imported_history: Vec::new(),
             authorship: Authorship {
                 user: author.to_owned(),
                 message: owned(message),
@@ -285,20 +285,20 @@ impl Configs {
 
     /// Rejects names that are not allowed for new configs and gray versions. Existing ones with such names can still be
     /// changed.
-    fn check_names(&self, key: &ConfigKey, gray: Option<NewGray<'_>>) -> Result<()> {
-        if let Err(refusal) = reserved_names::check(key)
+    fn check_names(&self, key: &ConfigKey, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
+        if let Err(rejection) = reserved_names::check(key)
             && self.state.get(key).is_none()
         {
-            return Err(to_request_error(refusal));
+            return Err(to_request_error(rejection));
         }
         // Consoles derive the names of `label` gray versions from their rules, which may contain spaces.
         let may_have_blanks =
-            |gray: &NewGray<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
+            |gray: &NewGrayVersion<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
         let gray = gray.filter(|gray| !may_have_blanks(gray));
         let checked = gray.map_or(Ok(()), |gray| reserved_names::check_gray_name(gray.name));
         match (gray, checked) {
-            (Some(gray), Err(refusal)) if self.state.gray_version(key, gray.name).is_none() => {
-                Err(to_request_error(refusal))
+            (Some(gray), Err(rejection)) if self.state.gray_version(key, gray.name).is_none() => {
+                Err(to_request_error(rejection))
             }
             _ => Ok(()),
         }
@@ -309,7 +309,7 @@ impl Configs {
     /// # Errors
     /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
     /// changed.
-    pub fn check_addresses(&self, key: &ConfigKey, gray: NewGray<'_>) -> Result<()> {
+    pub fn check_addresses(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
         let VersionSelector::Gray { name, rule } = gray.version_selector() else {
             return Ok(());
         };
@@ -326,7 +326,7 @@ impl Configs {
     }
 
     /// Rejects label-based gray versions until all nodes support them.
-    fn check_gray_feature_level(&self, gray: Option<NewGray<'_>>) -> Result<()> {
+    fn check_gray_feature_level(&self, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
         let needed = match gray.map(|gray| RuleKind::from_name(gray.kind)) {
             Some(RuleKind::Label) => Feature::LabelGrayReleases.level(),
             Some(RuleKind::LabelTerms) => Feature::LabelTerms.level(),
@@ -383,7 +383,7 @@ impl Configs {
     pub fn removal_step(&self, key: ConfigKey, variant: &VersionSelector, caller: &Caller) -> Removal {
         Removal {
             key,
-            variant: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
+            gray_name: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
             authorship: self.authorship(caller),
         }
     }
@@ -423,7 +423,7 @@ impl Configs {
     }
 
     /// The beta version of a config.
-    pub fn beta(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
+    pub fn beta_version(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
         self.state
             .gray_version(key, VersionSelector::beta("").gray_name())
     }

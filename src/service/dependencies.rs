@@ -78,7 +78,7 @@ pub struct ServiceDependencies {
     /// False if the result may include another process at the same address.
     pub is_certain: bool,
     /// Nodes that did not respond.
-    pub silent: Vec<u64>,
+    pub unresponsive_nodes: Vec<u64>,
 }
 
 /// The connections and addresses that keep a service registered.
@@ -112,22 +112,22 @@ impl Services {
             .addresses
             .extend(callers.first.iter().map(|one| one.ip.clone()));
         let mut links = self.local_client_dependencies(&wanted);
-        let mut silent = Vec::new();
+        let mut unresponsive_nodes = Vec::new();
         let here = self.node.id();
         let mut nodes: HashMap<String, u64> = links.iter().map(|one| (one.client.id.clone(), here)).collect();
         let question = PeerQuery::Links(wanted);
-        for (member, answer) in self
+        for (member, response) in self
             .cluster
-            .others
+            .peers
             .query::<Vec<ClientDependencies>>(&question)
             .await
         {
-            match answer {
-                Some(answer) => {
-                    nodes.extend(answer.iter().map(|one| (one.client.id.clone(), member.id.0)));
-                    links.extend(answer);
+            match response {
+                Some(response) => {
+                    nodes.extend(response.iter().map(|one| (one.client.id.clone(), member.id.0)));
+                    links.extend(response);
                 }
-                None => silent.push(member.id.0),
+                None => unresponsive_nodes.push(member.id.0),
             }
         }
         let used: HashMap<String, ClientDependencies> = links
@@ -142,7 +142,7 @@ impl Services {
         let mut found = ServiceDependencies {
             caller_count: callers.count,
             callers: self.group_callers(&callers.first, &processes, &used),
-            silent,
+            unresponsive_nodes,
             ..ServiceDependencies::default()
         };
         self.add_provider_dependencies(&mut found, &own, &processes, &used);
@@ -156,7 +156,7 @@ impl Services {
             for (endpoint, publisher, _) in registry.publishers(service).take(QUERIED_CLIENTS_MAX) {
                 match publisher {
                     Publisher::Connection(id) => own.connections.insert(id.to_string()),
-                    Publisher::Beats | Publisher::Persistent => {
+                    Publisher::Heartbeats | Publisher::Persistent => {
                         own.addresses.insert(address::canonical_host(&endpoint.ip))
                     }
                 };
@@ -172,7 +172,7 @@ impl Services {
         let mut addresses = wanted.addresses.clone();
         addresses.extend(
             self.clients
-                .filtered(&|id, _| named(id))
+                .list_filtered(&|id, _| named(id))
                 .into_iter()
                 .map(|client| client.client_ip),
         );
@@ -185,7 +185,7 @@ impl Services {
         let is_wanted = |ip: &str| {
             addresses.contains(ip) || (ip.contains(':') && addresses.contains(&address::canonical_host(ip)))
         };
-        let clients = self.clients.filtered(&|_, ip| is_wanted(ip));
+        let clients = self.clients.list_filtered(&|_, ip| is_wanted(ip));
         let watched = self.configs.push.watches_by_address(is_wanted);
         let mut configs: HashMap<String, Vec<ConfigKey>> = HashMap::new();
         for (watcher, keys) in watched {

@@ -24,8 +24,8 @@ pub struct Dns {
     /// Address, suffix and TTL.
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
-    pub(super) counters: Arc<metrics::Dns>,
-    /// The namespaces that are served unless [`Dns::serves_no_namespace`].
+    pub(super) counters: Arc<metrics::DnsMetrics>,
+    /// The namespaces that are served unless [`DnsMetrics::serves_no_namespace`].
     namespaces: Namespaces,
     access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
@@ -43,7 +43,7 @@ pub struct ServiceDnsNames {
     /// The service that the shortest name resolves to instead.
     pub shadowed_by: Option<ServiceKey>,
     /// Some of the services whose names differ from this one only in case.
-    pub rivals: Vec<ServiceKey>,
+    pub case_conflicts: Vec<ServiceKey>,
 }
 
 impl Dns {
@@ -51,7 +51,7 @@ impl Dns {
     pub fn new(
         shared: &SharedDependencies,
         settings: settings::Dns,
-        counters: Arc<metrics::Dns>,
+        counters: Arc<metrics::DnsMetrics>,
         access: Arc<Access>,
         registry: Arc<ServiceRegistry>,
     ) -> Dns {
@@ -105,10 +105,10 @@ impl Dns {
     fn can_serve_during_startup(&self, entry: &DnsEntry) -> bool {
         match entry {
             _ if self.readiness.is_loading() => false,
-            DnsEntry::Service(service) | DnsEntry::Ports(service) => {
+            DnsEntry::Service(service) | DnsEntry::Srv(service) => {
                 self.registry.check_service_readable(&service.key).is_ok()
             }
-            DnsEntry::Above => self.registry.check_readable().is_ok(),
+            DnsEntry::EmptyNonTerminal => self.registry.check_readable().is_ok(),
             DnsEntry::Missing => false,
         }
     }
@@ -120,7 +120,7 @@ impl Dns {
                 name: Err(DnsNameError::Namespace),
                 full_name: None,
                 shadowed_by: None,
-                rivals: Vec::new(),
+                case_conflicts: Vec::new(),
             };
         }
         let suffix = &self.settings.suffix;
@@ -130,7 +130,7 @@ impl Dns {
                 name: registry.dns_name(service, length_max).map(qualified),
                 full_name: registry.dns_full_name(service, length_max).map(qualified),
                 shadowed_by: registry.dns_shadowing_service(service).cloned(),
-                rivals: registry
+                case_conflicts: registry
                     .dns_case_conflicts(service)
                     .take(CASE_CONFLICTS_MAX)
                     .cloned()

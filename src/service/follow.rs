@@ -84,10 +84,10 @@ pub struct RegistrySync {
     /// Wakes the sync loops.
     changes: Arc<LocalChanges>,
     /// The latest task and report that this node has read, for metrics.
-    seen: Mutex<Option<(SyncTask, SyncReport)>>,
+    cached_task: Mutex<Option<(SyncTask, SyncReport)>>,
     /// Logs failures to read the task and its sync state.
     task_failures: FailureLog,
-    memory_failures: FailureLog,
+    state_failures: FailureLog,
 }
 
 /// Status of the sync task, for operators.
@@ -155,9 +155,9 @@ impl RegistrySync {
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
             changes,
-            seen: Mutex::default(),
+            cached_task: Mutex::default(),
             task_failures: FailureLog::new("reading the sync task"),
-            memory_failures: FailureLog::new("reading the sync state"),
+            state_failures: FailureLog::new("reading the sync state"),
         }
     }
 
@@ -170,7 +170,7 @@ impl RegistrySync {
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
             self.confirm_removals(caller).await?;
         }
-        self.apply_sync_edit(SyncEdit::Turn(phase), caller).await
+        self.apply_sync_edit(SyncEdit::SetPhase(phase), caller).await
     }
 
     /// Confirms the removals that are awaiting operator confirmation.
@@ -185,9 +185,9 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Same as [`RegistrySync::set_phase`].
-    pub async fn dismiss_overwritten(&self) -> Result<()> {
+    pub async fn dismiss_conflicts(&self) -> Result<()> {
         let mut notes = Vec::new();
-        self.for_each_overwritten(|about, agreed, _| {
+        self.for_each_conflict(|about, agreed, _| {
             notes.push((about, Some(SyncRecord::for_current_task(agreed, None))));
         })?;
         self.store_sync_records(notes).await
@@ -203,7 +203,7 @@ impl RegistrySync {
             return Ok(None);
         };
         let (mut lost, mut instance_conflicts) = (Vec::new(), Vec::new());
-        self.for_each_overwritten(|about, _, md5| match about {
+        self.for_each_conflict(|about, _, md5| match about {
             SyncKey::Config(key) => lost.push(OverwrittenContent {
                 namespace_id: key.namespace_id().to_string(),
                 group_name: key.group().to_owned(),
@@ -220,9 +220,9 @@ impl RegistrySync {
             url: task.public_url().into(),
             user: task.user,
             phase: task.phase.as_str(),
-            decides: match task.decides {
-                Side::Theirs => "theirs",
-                Side::Ours => "ours",
+            decides: match task.conflict_winner {
+                Side::Remote => "theirs",
+                Side::Local => "ours",
             },
             namespaces: task.namespaces.iter().map(ToString::to_string).collect(),
             is_read_only: task.is_read_only,
@@ -237,18 +237,18 @@ impl RegistrySync {
         }))
     }
 
-    fn for_each_overwritten(
+    fn for_each_conflict(
         &self,
         mut found: impl FnMut(SyncKey, domain::follow::BaseMd5s, domain::model::Md5),
     ) -> Result<()> {
         let read = self.state.for_each_sync_record(|about, note| {
-            if let SyncRecord::Agreed {
-                agreed,
-                lost: Some(md5),
+            if let SyncRecord::InSync {
+                md5s,
+                loser_md5: Some(md5),
                 ..
             } = note
             {
-                found(about, agreed, md5);
+                found(about, md5s, md5);
             }
         });
         read.map_err(table_read_error)
@@ -265,10 +265,10 @@ impl RegistrySync {
     async fn apply_sync_edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
         match self.log.propose(caller, Command::Follow(Box::new(edit))).await? {
             Outcome::FollowDone => Ok(()),
-            Outcome::FollowRefused(refusal @ SyncEditRejection::Nothing) => {
-                Err(Error::NotFound(refusal.to_string()))
+            Outcome::FollowRefused(rejection @ SyncEditRejection::NoTask) => {
+                Err(Error::NotFound(rejection.to_string()))
             }
-            Outcome::FollowRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
+            Outcome::FollowRefused(rejection) => Err(Error::Invalid(rejection.to_string())),
             other => Err(unexpected_outcome_error(other)),
         }
     }
@@ -276,14 +276,14 @@ impl RegistrySync {
     /// Stores or deletes any number of sync records.
     async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
-            self.apply_sync_edit(SyncEdit::Note(part.to_vec()), &Caller::registry_sync())
+            self.apply_sync_edit(SyncEdit::PutRecords(part.to_vec()), &Caller::registry_sync())
                 .await?;
         }
         Ok(())
     }
 
     fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, SyncReport)>> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached_task.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn render_metrics(&self, page: &mut Page) {

@@ -53,7 +53,7 @@ pub struct FuzzyWatch<K: GroupedKey> {
     push: Arc<FuzzyPush<K>>,
     number: u64,
     watcher: Arc<FuzzyWatcher<K>>,
-    wanted: Mutex<PatternRequests<K>>,
+    requests: Mutex<PatternRequests<K>>,
 }
 
 #[derive(Debug)]
@@ -65,7 +65,7 @@ struct PatternRequests<K> {
 #[derive(Debug)]
 struct RequestedPattern<K> {
     /// The client's request, until the sending task has taken it.
-    said: Option<PatternWatchRequest<K>>,
+    request: Option<PatternWatchRequest<K>>,
     /// The names that the client may see.
     visible: VisibilityFilter,
     /// True if the sending task has not yet picked up `visible`.
@@ -79,14 +79,14 @@ struct PatternWatchRequest<K> {
     known: BTreeSet<K>,
     initializing: bool,
     /// A point in time before the request, for the ReadIndex wait.
-    asked: ReadPoint,
+    read_point: ReadPoint,
 }
 
 /// All patterns of a connection, and their pending updates.
 struct PatternUpdates<K> {
-    texts: BTreeSet<Arc<str>>,
+    patterns: BTreeSet<Arc<str>>,
     /// New client requests, each with the names that the client may see.
-    said: Vec<(Arc<str>, PatternWatchRequest<K>, VisibilityFilter)>,
+    requests: Vec<(Arc<str>, PatternWatchRequest<K>, VisibilityFilter)>,
     /// Updated visibility filters for the patterns without a new request.
     visible: Vec<(Arc<str>, VisibilityFilter)>,
 }
@@ -95,9 +95,9 @@ struct PatternUpdates<K> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatternWatchResult {
     /// The client is notified of all matches.
-    Whole,
+    Complete,
     /// There are more matches than allowed; the client is not notified of the rest.
-    Partly,
+    Truncated,
     /// The pattern is not watched, because the connection or the node has too many.
     TooMany,
 }
@@ -150,7 +150,7 @@ impl Services {
         initializing: bool,
         visible: VisibilityFilter,
     ) -> Result<PatternWatchResult> {
-        let asked = self.configs.moment();
+        let read_point = self.configs.moment();
         let pattern = FuzzyPattern::parse(text)
             .ok_or_else(|| Error::Invalid(format!("invalid groupKeyPattern : {text}")))?;
         let known = known.take(CLIENT_NAMES_MAX).filter_map(K::from_group_key);
@@ -158,7 +158,7 @@ impl Services {
             known: known.filter(|key| pattern.matches(key)).collect(),
             pattern,
             initializing,
-            asked,
+            read_point,
         };
         let text: Arc<str> = text.into();
         let Some(must_search) = watch.register(&text, &output.pattern, visible) else {
@@ -170,9 +170,9 @@ impl Services {
         let is_over = watch.push.matching_names(&text).is_some_and(|(_, over)| over);
         watch.submit_request(text, output);
         Ok(if is_over {
-            PatternWatchResult::Partly
+            PatternWatchResult::Truncated
         } else {
-            PatternWatchResult::Whole
+            PatternWatchResult::Complete
         })
     }
 
@@ -203,26 +203,26 @@ impl Services {
         pusher: &impl FuzzyPusher,
     ) {
         let mut teller = FuzzyNotifier::default();
-        let mut under_way = RunningPushes::default();
+        let mut in_flight = RunningPushes::default();
         loop {
-            while let Some((subject, _)) = teller.outbox.take() {
+            while let Some((subject, _)) = teller.outbox.take_next_push() {
                 let exists = |key: &K| K::exists(self, key);
                 match teller.build_notice(&subject, exists) {
-                    Some((notice, sent)) => under_way.add((subject, sent), pusher.send_notification(notice)),
+                    Some((notice, sent)) => in_flight.add((subject, sent), pusher.send_notification(notice)),
                     None => teller.outbox.cancel_sent_push(&subject),
                 }
             }
             let pushes = &self.operation.metrics.grpc.pushes;
-            pushes.retried.fetch_add(teller.outbox.take_retries(), Relaxed);
+            pushes.retried.fetch_add(teller.outbox.take_retry_count(), Relaxed);
             let rest_ends = teller.outbox.next_deadline();
             tokio::select! {
                 marks = watch.watcher.wait_for_changes() => {
                     self.process_updates(watch, &mut teller, marks).await;
                 }
-                ended = under_way.next_completed() => for ((subject, sent), taken) in ended {
+                ended = in_flight.next_completed() => for ((subject, sent), taken) in ended {
                     let exists = |key: &K| K::exists(self, key);
                     if teller.on_push_result(&subject, sent, taken, exists) == PushFailureAction::GiveUp {
-                        pushes.given_up.fetch_add(1, Relaxed);
+                        pushes.abandoned.fetch_add(1, Relaxed);
                         return;
                     }
                 },
@@ -241,23 +241,23 @@ impl Services {
         marks: FuzzyWatcherChanges<K>,
     ) {
         let news = watch.take_updates();
-        teller.patterns.retain(|text, _| news.texts.contains(text));
-        let asked = news.said.iter().map(|(_, output, _)| output.asked);
-        teller.asked = asked.chain(teller.asked).max();
-        while let Some(asked) = teller.asked
+        teller.patterns.retain(|text, _| news.patterns.contains(text));
+        let asked = news.requests.iter().map(|(_, output, _)| output.read_point);
+        teller.read_point = asked.chain(teller.read_point).max();
+        while let Some(asked) = teller.read_point
             && K::caught_up(self, asked, clock::now() + READ_INDEX_TIMEOUT)
                 .await
                 .is_err()
         {
             tokio::time::sleep(READ_INDEX_BACKOFF).await;
         }
-        for (text, output, visible) in news.said {
+        for (text, output, visible) in news.requests {
             if let Some(matched) = self.matching_keys::<K>(&text, &output.pattern).await {
                 teller.start_diff_sync(text, output, &matched, visible);
             }
         }
         for (text, visible) in news.visible {
-            if let Some(pattern) = teller.set_visible(&text, visible)
+            if let Some(pattern) = teller.set_visibility(&text, visible)
                 && let Some(matched) = self.matching_keys::<K>(&text, &pattern).await
             {
                 teller.enqueue_differences(&text, &matched);
@@ -298,7 +298,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
             push: Arc::clone(push),
             number: push.allocate_client_id(),
             watcher: Arc::default(),
-            wanted: Mutex::new(PatternRequests {
+            requests: Mutex::new(PatternRequests {
                 patterns: BTreeMap::new(),
             }),
         }
@@ -315,18 +315,18 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         let must_search = watched.ok()?;
         let wanted = wanted.patterns.entry(Arc::clone(text));
         let wanted = wanted.or_insert_with(|| RequestedPattern {
-            said: None,
+            request: None,
             visible: VisibilityFilter::nothing(),
             is_changed: false,
         });
-        wanted.update_visible(visible);
+        wanted.update_visibility(visible);
         Some(must_search)
     }
 
     fn submit_request(&self, text: Arc<str>, output: PatternWatchRequest<K>) {
         // The watch may have been cancelled in the meantime.
         if let Some(wanted) = self.lock_requests().patterns.get_mut(&text) {
-            wanted.said = Some(output);
+            wanted.request = Some(output);
             self.watcher.wake();
         }
     }
@@ -338,7 +338,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         for (text, wanted) in &mut self.lock_requests().patterns {
             let visible = find(text);
             is_partial |= !visible.is_unrestricted();
-            is_changed |= wanted.update_visible(visible);
+            is_changed |= wanted.update_visibility(visible);
         }
         if is_changed {
             self.watcher.wake();
@@ -363,15 +363,15 @@ impl<K: GroupedKey> FuzzyWatch<K> {
     fn take_updates(&self) -> PatternUpdates<K> {
         let mut wanted = self.lock_requests();
         let mut news = PatternUpdates {
-            texts: wanted.patterns.keys().cloned().collect(),
-            said: Vec::new(),
+            patterns: wanted.patterns.keys().cloned().collect(),
+            requests: Vec::new(),
             visible: Vec::new(),
         };
         for (text, wanted) in &mut wanted.patterns {
             let is_changed = std::mem::take(&mut wanted.is_changed);
             let (text, visible) = (Arc::clone(text), wanted.visible.clone());
-            match wanted.said.take() {
-                Some(output) => news.said.push((text, output, visible)),
+            match wanted.request.take() {
+                Some(output) => news.requests.push((text, output, visible)),
                 None if is_changed => news.visible.push((text, visible)),
                 None => {}
             }
@@ -380,13 +380,13 @@ impl<K: GroupedKey> FuzzyWatch<K> {
     }
 
     fn lock_requests(&self) -> MutexGuard<'_, PatternRequests<K>> {
-        self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<K> RequestedPattern<K> {
     /// Sets the names that the client may see. Returns whether they changed.
-    fn update_visible(&mut self, visible: VisibilityFilter) -> bool {
+    fn update_visibility(&mut self, visible: VisibilityFilter) -> bool {
         let is_new = self.visible != visible;
         self.visible = visible;
         self.is_changed |= is_new;
@@ -405,7 +405,7 @@ impl<K: GroupedKey> Drop for FuzzyWatch<K> {
 
 /// Subject of a push.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum FuzzySubject<K> {
+enum FuzzyPushKey<K> {
     /// A batch of a synchronisation: the pattern, the number of the synchronisation, and that of the batch.
     Batch(Arc<str>, u64, usize),
     /// The end of a synchronisation.
@@ -418,11 +418,11 @@ enum FuzzySubject<K> {
 #[derive(Debug)]
 struct FuzzyNotifier<K> {
     patterns: BTreeMap<Arc<str>, PatternState<K>>,
-    outbox: Outbox<FuzzySubject<K>>,
+    outbox: Outbox<FuzzyPushKey<K>>,
     /// Number of synchronisations so far.
     syncs: u64,
     /// Nothing is sent before this node has applied everything that was visible at this point in time.
-    asked: Option<ReadPoint>,
+    read_point: Option<ReadPoint>,
 }
 
 #[derive(Debug)]
@@ -442,7 +442,7 @@ struct PatternDiffSync<K> {
     initializing: bool,
     batches: Vec<Vec<K>>,
     /// Number of batches that are not acknowledged.
-    left: usize,
+    remaining: usize,
 }
 
 impl<K> Default for FuzzyNotifier<K> {
@@ -451,7 +451,7 @@ impl<K> Default for FuzzyNotifier<K> {
             patterns: BTreeMap::new(),
             outbox: Outbox::default(),
             syncs: 0,
-            asked: None,
+            read_point: None,
         }
     }
 }
@@ -490,14 +490,14 @@ impl<K: Watchable> FuzzyNotifier<K> {
             number: self.syncs,
             initializing: output.initializing,
             batches: differing.chunks(BATCH_SIZE).map(<[K]>::to_vec).collect(),
-            left: differing.len().div_ceil(BATCH_SIZE),
+            remaining: differing.len().div_ceil(BATCH_SIZE),
         };
         for batch in 0..sync.batches.len() {
-            let subject = FuzzySubject::Batch(Arc::clone(&text), sync.number, batch);
+            let subject = FuzzyPushKey::Batch(Arc::clone(&text), sync.number, batch);
             self.outbox.mark_pending(subject, clock::now());
         }
         if sync.batches.is_empty() && sync.initializing {
-            let finish = FuzzySubject::Finish(Arc::clone(&text), sync.number);
+            let finish = FuzzyPushKey::Finish(Arc::clone(&text), sync.number);
             self.outbox.mark_pending(finish, clock::now());
         }
         let known = PatternState {
@@ -510,7 +510,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
     }
 
     /// Sets the names that the client may see for a pattern. Returns the pattern, unless the watch has ended.
-    fn set_visible(&mut self, text: &str, visible: VisibilityFilter) -> Option<FuzzyPattern> {
+    fn set_visibility(&mut self, text: &str, visible: VisibilityFilter) -> Option<FuzzyPattern> {
         let known = self.patterns.get_mut(text)?;
         known.visible = visible;
         Some(known.pattern.clone())
@@ -525,7 +525,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         let differing = known.keys.symmetric_difference(matched);
         for key in differing.filter(|key| known.is_watched_and_visible(key)) {
             self.outbox
-                .mark_pending(FuzzySubject::Change(key.clone()), clock::now());
+                .mark_pending(FuzzyPushKey::Change(key.clone()), clock::now());
         }
     }
 
@@ -538,7 +538,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
             .filter(|known| known.is_watched_and_visible(key));
         if watches.any(|known| known.keys.contains(key) != exists) {
             self.outbox
-                .mark_pending(FuzzySubject::Change(key.clone()), clock::now());
+                .mark_pending(FuzzyPushKey::Change(key.clone()), clock::now());
         }
     }
 
@@ -546,11 +546,11 @@ impl<K: Watchable> FuzzyNotifier<K> {
     /// ended or was replaced, or if the client may no longer read the name.
     fn build_notice(
         &self,
-        subject: &FuzzySubject<K>,
+        subject: &FuzzyPushKey<K>,
         exists: impl Fn(&K) -> bool,
     ) -> Option<(FuzzyNotice, Vec<(K, bool)>)> {
         match subject {
-            FuzzySubject::Change(key) => {
+            FuzzyPushKey::Change(key) => {
                 let mut watches = self.patterns.values();
                 watches.find(|known| known.is_watched_and_visible(key))?;
                 let now = exists(key);
@@ -559,7 +559,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
                     vec![(key.clone(), now)],
                 ))
             }
-            FuzzySubject::Batch(text, number, batch) => {
+            FuzzyPushKey::Batch(text, number, batch) => {
                 let sync = self.active_sync(text, *number)?;
                 let known = self.patterns.get(text)?;
                 let keys = sync.batches.get(*batch)?.iter();
@@ -576,7 +576,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
                 };
                 Some((notice, sent))
             }
-            FuzzySubject::Finish(text, number) => {
+            FuzzyPushKey::Finish(text, number) => {
                 self.active_sync(text, *number)?;
                 let pattern = Arc::clone(text);
                 Some((FuzzyNotice::Finished { pattern }, Vec::new()))
@@ -592,7 +592,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
     /// Handles a push that was acknowledged or has failed.
     fn on_push_result(
         &mut self,
-        subject: &FuzzySubject<K>,
+        subject: &FuzzyPushKey<K>,
         sent: Vec<(K, bool)>,
         taken: bool,
         exists: impl Fn(&K) -> bool,
@@ -611,13 +611,13 @@ impl<K: Watchable> FuzzyNotifier<K> {
                 }
             }
             if exists(&key) != output {
-                self.outbox.mark_pending(FuzzySubject::Change(key), clock::now());
+                self.outbox.mark_pending(FuzzyPushKey::Change(key), clock::now());
             }
         }
-        if let FuzzySubject::Batch(text, number, _) = subject {
+        if let FuzzyPushKey::Batch(text, number, _) = subject {
             self.on_batch_acknowledged(text, *number);
         }
-        PushFailureAction::Rests
+        PushFailureAction::RetryLater
     }
 
     /// After the last batch of the first synchronisation, notifies the client that it is complete.
@@ -627,9 +627,9 @@ impl<K: Watchable> FuzzyNotifier<K> {
         let Some(sync) = sync.filter(|sync| sync.number == number) else {
             return;
         };
-        sync.left = sync.left.saturating_sub(1);
-        if sync.left == 0 && sync.initializing {
-            let finish = FuzzySubject::Finish(Arc::clone(text), number);
+        sync.remaining = sync.remaining.saturating_sub(1);
+        if sync.remaining == 0 && sync.initializing {
+            let finish = FuzzyPushKey::Finish(Arc::clone(text), number);
             self.outbox.mark_pending(finish, clock::now());
         }
     }

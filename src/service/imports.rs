@@ -50,13 +50,13 @@ pub struct ImportOptions {
     /// The caller, including whether this is a dry run.
     pub caller: Caller,
     /// The users and roles that a dry run would have created so far.
-    pub foreseen: Arc<DryRunAccounts>,
+    pub dry_run_accounts: Arc<DryRunAccounts>,
 }
 
 /// The action for an item, after comparing it with the local state.
 pub(super) enum ImportStep {
     /// Leave the local state unchanged.
-    Stay(ItemImportResult),
+    Skip(ItemImportResult),
     /// Write the item.
     Write(Outcome),
 }
@@ -66,9 +66,9 @@ impl ImportOptions {
     pub(super) fn decide_step(&self, differences: Option<String>) -> ImportStep {
         match differences {
             None => ImportStep::Write(Outcome::Created),
-            Some(none) if none.is_empty() => ImportStep::Stay(Outcome::Equal.into()),
+            Some(none) if none.is_empty() => ImportStep::Skip(Outcome::Equal.into()),
             Some(_) if self.overwrites => ImportStep::Write(Outcome::Changed),
-            Some(what) => ImportStep::Stay(ItemImportResult::new(Outcome::Kept, what)),
+            Some(what) => ImportStep::Skip(ItemImportResult::new(Outcome::Kept, what)),
         }
     }
 
@@ -78,7 +78,7 @@ impl ImportOptions {
         outcome: Outcome,
         write: impl Future<Output = Result<()>>,
     ) -> Result<ItemImportResult> {
-        if !self.caller.routing.is_dry_run {
+        if !self.caller.release_options.is_dry_run {
             write.await?;
         }
         Ok(outcome.into())
@@ -113,7 +113,7 @@ pub struct Importer {
 
 impl Importer {
     /// Topics of import warnings that do not apply, because the settings of this node already cover them.
-    pub fn satisfied_topics(&self) -> Vec<Topic> {
+    pub fn suppressed_warning_topics(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
             // If all health checks are off, the general warning already covers HTTP checks.
             HealthChecks::Off => vec![Topic::HttpChecks],
@@ -146,27 +146,27 @@ impl Importer {
         let done = self
             .import_all(items.into_iter().zip(used).collect(), options)
             .await?;
-        if options.caller.routing.is_dry_run {
+        if options.caller.release_options.is_dry_run {
             return Ok(done);
         }
-        let agreed = subjects.into_iter().zip(&done).filter_map(|(subject, done)| {
-            let (about, md5) = subject?;
+        let md5s = subjects.into_iter().zip(&done).filter_map(|(subject, done)| {
+            let (key, md5) = subject?;
             let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
             let is_agreed =
-                done.outcome != Outcome::Refused && (is_written || self.local_md5(&about) == Some(md5));
-            let agreed = BaseMd5s::with_same_md5(md5);
+                done.outcome != Outcome::Refused && (is_written || self.local_md5(&key) == Some(md5));
+            let md5s = BaseMd5s::with_same_md5(md5);
             is_agreed.then(|| {
                 (
-                    about.clone(),
+                    key.clone(),
                     Some(SyncBaseEntry {
-                        about,
-                        agreed,
+                        key,
+                        md5s,
                         registry,
                     }),
                 )
             })
         });
-        self.follow.store_base(agreed.collect()).await?;
+        self.follow.store_base(md5s.collect()).await?;
         Ok(done)
     }
 
@@ -178,7 +178,7 @@ impl Importer {
                 .namespaces
                 .get(id.as_public_str())
                 .ok()
-                .map(|_| BaseMd5s::NAMESPACE_EXISTS.ours),
+                .map(|_| BaseMd5s::NAMESPACE_EXISTS.local),
             SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
                 let it = self.registry.instance(service, at).ok()?.instance;
                 Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
@@ -235,7 +235,7 @@ impl Importer {
             Some(Drift::from_md5s(
                 md5,
                 self.local_md5(&about),
-                Some((base.theirs, base.ours)),
+                Some((base.remote, base.local)),
             ))
         });
         let drift = drift.unwrap_or(Drift::None);
@@ -287,7 +287,7 @@ impl Importer {
             },
         );
         match options.decide_step(differences) {
-            ImportStep::Stay(done) => Ok(done),
+            ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(Outcome::Created) => {
                 match self
                     .namespaces
@@ -296,12 +296,12 @@ impl Importer {
                     .map(|()| Outcome::Created.into())
                 {
                     // Without a namespace entry, its configs would be visible only to users who know the ID.
-                    Err(Error::NamespaceIllegal(why)) if name != id => {
+                    Err(Error::NamespaceIllegal(reason)) if name != id => {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)
                             .await?;
-                        let why = format!("the namespace was created with its ID as its name: {why}");
-                        Ok(ItemImportResult::new(Outcome::Created, why))
+                        let reason = format!("the namespace was created with its ID as its name: {reason}");
+                        Ok(ItemImportResult::new(Outcome::Created, reason))
                     }
                     done => done,
                 }

@@ -39,10 +39,10 @@ pub struct Locks {
 #[derive(Debug)]
 pub struct AppliedLocks {
     state: Arc<Reader>,
-    known: Mutex<LockTable>,
+    table: Mutex<LockTable>,
     offered: Notify,
     /// Wakes the task that waits for the first lock to be created.
-    begun: Notify,
+    lock_created: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -56,7 +56,7 @@ struct LockTable {
 struct TrackedLock {
     lock: Arc<Lock>,
     /// When this node applied each lease, wait or offer that can expire, by log index.
-    heard: HashMap<u64, Instant>,
+    applied_at: HashMap<u64, Instant>,
 }
 
 impl Locks {
@@ -83,7 +83,7 @@ impl Locks {
     pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
         self.log.require_feature(Feature::Locks, "locks need")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
-            Outcome::Lock(answer) => Ok(answer),
+            Outcome::Lock(response) => Ok(response),
             other => Err(unexpected_outcome_error(other)),
         }
     }
@@ -91,10 +91,10 @@ impl Locks {
     /// Releases locks that are tied to a closed connection, and cancels its pending lock requests. If that
     /// fails, they are removed when they expire.
     pub async fn release_connection(&self, connection: &str) {
-        let ends = self.applied.steps_of_connection(connection);
+        let ends = self.applied.connection_leases_and_waits(connection);
         for part in ends.chunks(domain::state::LOCK_EXPIRIES_MAX) {
             if let Err(error) = self
-                .apply_edit(LockEdit::End(part.to_vec()), &Caller::default())
+                .apply_edit(LockEdit::Expire(part.to_vec()), &Caller::default())
                 .await
             {
                 tracing::debug!(%error, "failed to release the locks of a disconnected client; they will be released when their leases \
@@ -109,16 +109,16 @@ impl TrackedLock {
         let now = clock::now();
         let holder = lock.holder.iter().map(|holder| holder.renewed);
         let steps = holder.chain(lock.waiters.iter().map(|waiter| waiter.since));
-        let heard = steps.chain([lock.offered]).map(|step| {
-            let heard = before.and_then(|before| before.heard.get(&step));
-            (step, heard.copied().unwrap_or(now))
+        let applied_at = steps.chain([lock.offered]).map(|step| {
+            let applied_at = before.and_then(|before| before.applied_at.get(&step));
+            (step, applied_at.copied().unwrap_or(now))
         });
-        let heard = heard.collect();
-        TrackedLock { lock, heard }
+        let applied_at = applied_at.collect();
+        TrackedLock { lock, applied_at }
     }
 
     /// Log indexes of the leases, waits and offers that have expired.
-    fn expired_steps(&self, now: Instant) -> impl Iterator<Item = u64> {
+    fn expired_leases_and_waits(&self, now: Instant) -> impl Iterator<Item = u64> {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
         let waiters = self.lock.waiters.iter();
@@ -128,7 +128,7 @@ impl TrackedLock {
         holder
             .chain(waiters)
             .chain(offer)
-            .filter(move |(step, lasts)| self.heard.get(step).is_some_and(|heard| now >= *heard + *lasts))
+            .filter(move |(step, lasts)| self.applied_at.get(step).is_some_and(|heard| now >= *heard + *lasts))
             .map(|(step, _)| step)
     }
 }
@@ -141,9 +141,9 @@ impl AppliedLocks {
     pub fn open(state: Arc<Reader>) -> Result<Arc<AppliedLocks>> {
         let locks = AppliedLocks {
             state,
-            known: Mutex::default(),
+            table: Mutex::default(),
             offered: Notify::new(),
-            begun: Notify::new(),
+            lock_created: Notify::new(),
         };
         locks.reload()?;
         Ok(Arc::new(locks))
@@ -189,7 +189,7 @@ impl AppliedLocks {
         }
         let tracked = TrackedLock::new(lock, before.as_ref());
         known.locks.insert(key, tracked);
-        self.begun.notify_one();
+        self.lock_created.notify_one();
     }
 
     /// Waits until at least one lock exists. Supports one caller at a time.
@@ -198,7 +198,7 @@ impl AppliedLocks {
     /// Cancel safe.
     pub async fn wait_for_any_lock(&self) {
         while self.is_empty() {
-            self.begun.notified().await;
+            self.lock_created.notified().await;
         }
     }
 
@@ -227,16 +227,16 @@ impl AppliedLocks {
 
     /// At most `count` expired steps: leases that were not renewed, waits that were not ended, and offers that were not
     /// accepted.
-    pub fn expired_steps(&self, count: usize) -> Vec<(LockKey, u64)> {
+    pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
         let (now, known) = (clock::now(), self.lock_table());
         let over = known.locks.iter();
-        let over = over.flat_map(|(key, tracked)| tracked.expired_steps(now).map(|step| (key.clone(), step)));
+        let over = over.flat_map(|(key, tracked)| tracked.expired_leases_and_waits(now).map(|step| (key.clone(), step)));
         over.take(count).collect()
     }
 
     /// The waits and leases to cancel when a connection closes: its pending lock requests, and the locks
     /// whose owner is identified only by the connection.
-    fn steps_of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
+    fn connection_leases_and_waits(&self, id: &str) -> Vec<(LockKey, u64)> {
         let known = self.lock_table();
         let mut ends = Vec::new();
         for (key, tracked) in &known.locks {
@@ -262,6 +262,6 @@ impl AppliedLocks {
     }
 
     fn lock_table(&self) -> MutexGuard<'_, LockTable> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

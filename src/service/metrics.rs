@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use engine::metrics::{Grpc, Http};
+use engine::metrics::{GrpcMetrics, HttpMetrics};
 
 /// Counters that are updated by requests.
 #[derive(Debug)]
 pub struct Metrics {
     /// Counters of the HTTP server, one for each route.
-    pub http: Http,
+    pub http: HttpMetrics,
     /// Counters of the gRPC server.
-    pub grpc: Arc<Grpc>,
+    pub grpc: Arc<GrpcMetrics>,
     /// Whether the metrics page is enabled.
-    pub is_shown: bool,
+    pub is_enabled: bool,
     /// Number of lines that the text log has dropped so far.
     pub log_lines_dropped: fn() -> u64,
 }

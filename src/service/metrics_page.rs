@@ -5,12 +5,12 @@ mod nacos;
 
 use super::services::Services;
 use engine::clock;
-use engine::metrics::{Buckets, Dns, Page, names, process};
+use engine::metrics::{Buckets, DnsMetrics, Page, names, process};
 
 impl Services {
     /// The page in the text format of Prometheus; `None` if metrics are disabled.
     pub fn metrics_page(&self) -> Option<String> {
-        if !self.operation.metrics.is_shown {
+        if !self.operation.metrics.is_enabled {
             return None;
         }
         let mut page = Page::new();
@@ -27,7 +27,7 @@ impl Services {
         cluster::render_peer_metrics(
             &mut page,
             &self.cluster.notices.transport.peers(),
-            self.cluster.notices.transport.unknown_receiver_drops(),
+            self.cluster.notices.transport.unroutable_message_count(),
         );
         cluster::render_queue_metrics(&mut page, &self.cluster.log.consensus().queues());
         page.add_integer(
@@ -55,11 +55,11 @@ impl Services {
             self.naming.proxied.retained_instance_count() as u64,
         );
         self.render_push_metrics(&mut page);
-        Dns::render(self.naming.dns.as_ref().map(|dns| &*dns.counters), &mut page);
-        page.add_integer(&names::REFUSABLE, &[], self.access.observed.would_reject_count());
-        page.add_integer(&names::REFUSED, &[], self.access.observed.rejected_count());
-        let most = self.clients.busiest.max_per_second(clock::now());
-        page.add_number(&names::BUSIEST_CLIENT, &[], most);
+        DnsMetrics::render(self.naming.dns.as_ref().map(|dns| &*dns.counters), &mut page);
+        page.add_integer(&names::REFUSABLE, &[], self.access.unauthorized_requests.would_reject_count());
+        page.add_integer(&names::REFUSED, &[], self.access.unauthorized_requests.rejected_count());
+        let max = self.clients.request_stats.max_per_second(clock::now());
+        page.add_number(&names::BUSIEST_CLIENT, &[], max);
         self.clients.admission.render_metrics(&mut page);
         self.render_nacos_metrics(&mut page);
         process::render(&mut page);
@@ -104,12 +104,12 @@ impl Services {
         use std::sync::atomic::Ordering::Relaxed;
         let log = &self.node.writer;
         page.add_integer(&names::LOG_SYNCS, &[], log.syncs.load(Relaxed));
-        page.histogram(
+        page.add_histogram(
             &names::LOG_SYNC_DURATION,
             &[],
             &to_metric_buckets(&log.sync_us.counts(), log.sync_us.sum(), 1e-6),
         );
-        page.histogram(
+        page.add_histogram(
             &names::LOG_BATCH,
             &[],
             &to_metric_buckets(&log.batch_entries.counts(), log.batch_entries.sum(), 1.0),

@@ -103,7 +103,7 @@ impl Namespaces {
             return Err(Error::NamespaceTaken { id });
         }
         let wanted = validated_data(key, name, description)?;
-        if caller.routing.is_dry_run {
+        if caller.release_options.is_dry_run {
             return Ok(());
         }
         match self.log.propose(caller, Command::NamespaceCreate(wanted)).await? {
@@ -111,7 +111,7 @@ impl Namespaces {
             Outcome::NamespaceRefused(NamespaceError::Exists | NamespaceError::BuiltIn) => {
                 Err(Error::NamespaceTaken { id })
             }
-            Outcome::NamespaceRefused(refusal) => Err(Error::NamespaceIllegal(refusal.to_string())),
+            Outcome::NamespaceRefused(rejection) => Err(Error::NamespaceIllegal(rejection.to_string())),
             other => Err(unexpected_outcome_error(other)),
         }
     }

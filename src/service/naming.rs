@@ -218,24 +218,24 @@ pub struct ServiceRegistry {
     /// The running registry.
     pub(super) discovery: Arc<Discovery>,
     /// Runtime switches.
-    board: Arc<SwitchStore>,
+    switch_store: Arc<SwitchStore>,
     /// Whether replicated data may be served.
     readiness: Arc<LogReadiness>,
     settings: settings::Naming,
 }
 
 impl ServiceRegistry {
-    /// Creates the registry service. `discovery` and `board` must be notified of state changes.
+    /// Creates the registry service. `discovery` and `switch_store` must be notified of state changes.
     pub fn new(
         shared: &SharedDependencies,
         discovery: Arc<Discovery>,
-        board: Arc<SwitchStore>,
+        switch_store: Arc<SwitchStore>,
         settings: settings::Naming,
     ) -> ServiceRegistry {
         ServiceRegistry {
             log: shared.log.clone(),
             discovery,
-            board,
+            switch_store,
             readiness: Arc::clone(&shared.readiness),
             settings,
         }
@@ -388,12 +388,12 @@ impl ServiceRegistry {
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
-        what: OperationKind,
+        kind: OperationKind,
     ) -> Result<OperationResult> {
         let operation = InstanceOperation {
             service,
             endpoint,
-            what,
+            kind,
         };
         let named = operation.service.grouped_name().to_owned();
         match self.discovery.handle_operation(operation).await {
@@ -401,10 +401,10 @@ impl ServiceRegistry {
             OperationResult::Full => Err(Error::Overloaded(
                 "this node has reached its instance limit".to_owned(),
             )),
-            OperationResult::NotHere => Err(Error::Unavailable(
+            OperationResult::NotExecuted => Err(Error::Unavailable(
                 "the service registry on this node is starting".to_owned(),
             )),
-            done @ (OperationResult::Yes | OperationResult::Beat { .. } | OperationResult::UnknownBeat) => {
+            done @ (OperationResult::Success | OperationResult::Beat { .. } | OperationResult::UnknownBeat) => {
                 Ok(done)
             }
         }
@@ -421,7 +421,7 @@ impl ServiceRegistry {
     }
 
     /// `ip:port_healthy` for every instance of a service.
-    pub fn statuses(&self, service: &ServiceKey) -> Vec<String> {
+    pub fn instance_statuses(&self, service: &ServiceKey) -> Vec<String> {
         self.discovery.with_registry(|registry, _| {
             let instances = registry.instances(service);
             instances
@@ -438,13 +438,13 @@ impl ServiceRegistry {
     /// Queries for the service cannot be served yet.
     pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
         if let Err(not_yet) = self.readiness.check_log_readable() {
-            return match self.kind(service) {
+            return match self.service_kind(service) {
                 Some(Kind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
                 Some(Kind::Persistent) | None => Err(not_yet),
             };
         }
         match check_ready(self.discovery.service_readiness(service)) {
-            Err(_) if self.kind(service) == Some(Kind::Persistent) => Ok(()),
+            Err(_) if self.service_kind(service) == Some(Kind::Persistent) => Ok(()),
             ready => ready,
         }
     }
@@ -460,13 +460,13 @@ impl ServiceRegistry {
 }
 
 fn check_ready(readiness: Readiness) -> Result<()> {
-    let why = match readiness {
+    let reason = match readiness {
         Readiness::Ready | Readiness::Provisional => return Ok(()),
         Readiness::Loading => "the service registry is loading",
         Readiness::AwaitingClients => "waiting for clients to reconnect",
     };
     Err(Error::Unavailable(format!(
-        "server is STARTING now, {why}, please try again later!"
+        "server is STARTING now, {reason}, please try again later!"
     )))
 }
 

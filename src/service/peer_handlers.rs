@@ -15,8 +15,8 @@ impl Services {
     /// Handles a peer query; `None` if this version does not support the query.
     pub async fn handle_peer_query(self: Arc<Self>, question: Bytes) -> Option<Bytes> {
         let question = serde_json::from_slice(&question).ok()?;
-        let answer = match question {
-            PeerQuery::Load {} => encode_json(&self.cluster.load()),
+        let response = match question {
+            PeerQuery::Load {} => encode_json(&self.cluster.local_load()),
             PeerQuery::Subscribers {
                 namespace,
                 group,
@@ -76,7 +76,7 @@ impl Services {
             }
             PeerQuery::Listened { ip } => encode_json(&self.configs.listeners.handle_listened_query(&ip)),
             PeerQuery::ClientMetrics(asked) => encode_json(&self.clients.local_metrics(&asked).await),
-            PeerQuery::Observed {} => encode_json(&self.access.observed.rows()),
+            PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.rows()),
             PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),
             PeerQuery::Logins {} => encode_json(&self.access.logins()),
             PeerQuery::LastLogins { users } => encode_json(&self.access.last_logins(&users)),
@@ -97,8 +97,8 @@ impl Services {
                 encode_json(
                     &self
                         .clients
-                        .departures
-                        .find_near_time(at_ms, service.as_ref(), &ip),
+                        .recent_disconnects
+                        .find_closed_around(at_ms, service.as_ref(), &ip),
                 )
             }
             PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.for_hook(&hook)),
@@ -112,12 +112,12 @@ impl Services {
                 encode_json(&self.clients.find_matching(&part, most.unwrap_or(LISTED_MAX)))
             }
             PeerQuery::KeepClients { keep, to } => {
-                encode_json(&self.clients.move_all_but(keep, to.as_deref()).ok()?)
+                encode_json(&self.clients.redirect_excess_clients(keep, to.as_deref()).ok()?)
             }
             PeerQuery::ImportJob {} => encode_json(&self.migration.imports.local_status()),
             PeerQuery::CancelImport {} => encode_json(&self.migration.imports.cancel_local()),
             PeerQuery::Points { at } => encode_json(&self.cluster.digests_at_indexes(&at)),
         };
-        answer.filter(|answer| answer.len() < CALL_REPLY_BYTES_MAX)
+        response.filter(|response| response.len() < CALL_REPLY_BYTES_MAX)
     }
 }

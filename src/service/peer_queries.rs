@@ -3,7 +3,7 @@
 //!
 //! Most information for operators is the same on every node, but connections and their state are known only to their
 //! own node. The node that receives the request therefore queries all other members concurrently, each over a separate
-//! connection to its peer port ([`Call::Ask`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is omitted, and the
+//! connection to its peer port ([`Call::Query`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is omitted, and the
 //! response says so if the API allows it.
 //!
 //! Queries and responses are the types below, encoded as JSON. Unknown fields are ignored and unknown queries are
@@ -325,8 +325,8 @@ impl PeerQuerier {
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let mut answers = self.query_selected(question, |member| member.id.0 == node).await;
-        answers.pop().and_then(|(_, answer)| answer)
+        let mut responses = self.query_selected(question, |member| member.id.0 == node).await;
+        responses.pop().and_then(|(_, response)| response)
     }
 
     /// Like [`PeerQuerier::query_selected`], for a blocking thread.
@@ -359,14 +359,14 @@ impl PeerQuerier {
             .map(|member| {
                 let (credentials, question) = (self.credentials.clone(), question.clone());
                 let to = member.clone();
-                let answer = async move { query(credentials, &to, question).await };
-                (member.clone(), self.stopping.spawn(answer))
+                let response = async move { query(credentials, &to, question).await };
+                (member.clone(), self.stopping.spawn(response))
             })
             .collect();
-        let mut answers = Vec::with_capacity(asked.len());
-        for (member, answer) in asked {
-            let answer = answer.await.ok().flatten();
-            let read = answer.and_then(|answer| serde_json::from_slice(&answer).ok());
+        let mut responses = Vec::with_capacity(asked.len());
+        for (member, response) in asked {
+            let response = response.await.ok().flatten();
+            let read = response.and_then(|response| serde_json::from_slice(&response).ok());
             if read.is_none() {
                 tracing::info!(
                     node = member.id.0,
@@ -374,9 +374,9 @@ impl PeerQuerier {
                     "member did not respond to a peer query"
                 );
             }
-            answers.push((member, read));
+            responses.push((member, read));
         }
-        answers
+        responses
     }
 
     /// Queries only the members that this node is connected to, because unreachable ones would delay the result.
@@ -385,10 +385,10 @@ impl PeerQuerier {
         T: DeserializeOwned + Send + 'static,
     {
         let connected = self.connected_member_ids();
-        let answers = self
+        let responses = self
             .query_selected(question, |member| connected.contains(&member.id.0))
             .await;
-        answers.into_iter().filter_map(|(_, answer)| answer).collect()
+        responses.into_iter().filter_map(|(_, response)| response).collect()
     }
 
     /// Sends a query to the connected members and ignores their responses.
@@ -403,8 +403,8 @@ pub(super) fn encode_json(value: &impl Serialize) -> Option<Bytes> {
 }
 
 async fn query(credentials: Credentials, member: &Member, question: Bytes) -> Option<Bytes> {
-    match call_member(&credentials, member, &Call::Ask(question), PEER_QUERY_TIMEOUT).await? {
-        CallReply::Answer(answer) => Some(answer),
+    match call_member(&credentials, member, &Call::Query(question), PEER_QUERY_TIMEOUT).await? {
+        CallReply::Answer(response) => Some(response),
         // The member probably runs an older version.
         _ => None,
     }

@@ -101,10 +101,10 @@ impl Proposals {
         for step in change
             .steps
             .iter_mut()
-            .filter(|step| step.expected == StepPrecondition::Anything)
+            .filter(|step| step.expected == StepPrecondition::Any)
         {
             let live = self.state.current_version(&ProposedChange::from_batch_step(step));
-            step.expected = live.map_or(StepPrecondition::Nothing, |live| {
+            step.expected = live.map_or(StepPrecondition::Absent, |live| {
                 StepPrecondition::Content(live.md5)
             });
         }
@@ -122,7 +122,7 @@ impl Proposals {
         self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
         self.check_changes_locally_owned(caller, &proposed)?;
         let Some(known) = known else {
-            return self.prepare_new(caller, &mut change.edit, proposed).await;
+            return self.prepare_new_proposal(caller, &mut change.edit, proposed).await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
             // The permissions were checked for the contents of this revision.
@@ -207,7 +207,7 @@ impl Proposals {
             .try_for_each(|one| self.log.check_locally_owned(caller, &one.namespace()))
     }
 
-    async fn prepare_new(
+    async fn prepare_new_proposal(
         &self,
         caller: &Caller,
         edit: &mut Edit,
@@ -236,9 +236,9 @@ impl Proposals {
         self.state
             .proposal_index()
             .check_open_limit(caller.user(), account)
-            .map_err(|refusal| match refusal {
+            .map_err(|rejection| match rejection {
                 ProposalError::TooMany => rejection_error(ProposalError::TooManyOpen),
-                refusal => rejection_error(refusal),
+                rejection => rejection_error(rejection),
             })?;
         match time {
             Some(time) => self.prepare_schedule(caller, time, 0, proposed).await,
@@ -257,14 +257,14 @@ impl Proposals {
         if time.at_ms <= clock::wall_ms() {
             return Err(Error::Invalid("the scheduled time is in the past".to_owned()));
         }
-        if matches!(caller.who, Identity::Program(_)) {
+        if matches!(caller.identity, Identity::OidcClient(_)) {
             return Err(Error::Invalid(
                 "the permissions of this client cannot be verified at the scheduled time: schedule the proposal as a \
                  user or with an API token"
                     .to_owned(),
             ));
         }
-        let has_rights = matches!(caller.who, Identity::User(_) | Identity::Token(_));
+        let has_rights = matches!(caller.identity, Identity::User(_) | Identity::Token(_));
         time.is_guarded = has_rights && self.access.requires_auth(ApiArea::Access);
         let timed = self.read_tables(Reader::scheduled_proposals).await?;
         match timed
@@ -311,8 +311,8 @@ impl Proposals {
             if let StepChange::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
-                    Error::Invalid(why) => Error::Invalid(format!(
-                        "{}/{}: {why}",
+                    Error::Invalid(reason) => Error::Invalid(format!(
+                        "{}/{}: {reason}",
                         publish.key.group(),
                         publish.key.data_id()
                     )),
@@ -365,9 +365,9 @@ impl Proposals {
             .await?
         {
             Outcome::ProposalDone(id) => return Ok(id),
-            Outcome::ProposalRefused(refusal) => return Err(rejection_error(refusal)),
+            Outcome::ProposalRefused(rejection) => return Err(rejection_error(rejection)),
             Outcome::BatchRefused { reason, .. } => reason,
-            Outcome::ResourceRefused => BatchStepError::Unexpected,
+            Outcome::ResourceRefused => BatchStepError::PreconditionFailed,
             other => return Err(unexpected_outcome_error(other)),
         };
         Err(Error::Conflict(format!("{reason}; nothing was published")))
@@ -417,10 +417,10 @@ fn check_change_permissions(
     })
 }
 
-fn rejection_error(refusal: ProposalError) -> Error {
-    match refusal {
-        ProposalError::Missing => Error::NotFound(refusal.to_string()),
-        refusal => Error::Conflict(refusal.to_string()),
+fn rejection_error(rejection: ProposalError) -> Error {
+    match rejection {
+        ProposalError::Missing => Error::NotFound(rejection.to_string()),
+        rejection => Error::Conflict(rejection.to_string()),
     }
 }
 

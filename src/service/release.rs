@@ -105,7 +105,7 @@ impl Releases {
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn execute(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
         let mut released = ReleaseResult {
-            is_dry_run: caller.routing.is_dry_run,
+            is_dry_run: caller.release_options.is_dry_run,
             ..ReleaseResult::default()
         };
         if release.is_empty() {
@@ -115,7 +115,7 @@ impl Releases {
         let reason = attach_reason(caller, &mut release)?;
         self.validate_release(caller, &mut release, &mut released.warnings)
             .await?;
-        match caller.routing.proposal {
+        match caller.release_options.proposal {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
                 if !self.state.has_feature(Feature::AiProposals) {
@@ -145,7 +145,7 @@ impl Releases {
     }
 
     fn check_release_permissions(&self, caller: &Caller, release: &Release) -> Result<()> {
-        let action = caller.routing.required_action();
+        let action = caller.release_options.required_action();
         if let Some((namespace, name)) = &release.subject {
             return self.check_permission(caller, Resource::ai(namespace, Some(name)), action);
         }
@@ -183,12 +183,12 @@ impl Releases {
         warnings: &mut Vec<String>,
     ) -> Result<()> {
         self.check_memory(release)?;
-        let is_together = matches!(release.form, ReleaseEntryKind::Together);
+        let is_together = matches!(release.entry_kind, ReleaseEntryKind::Batch);
         if is_together {
             self.log
                 .require_feature(Feature::ConfigBatches, "changes to several configs together need")?;
         }
-        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, ReleaseEntryKind::Listed(_)) {
+        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_)) {
             return Err(Error::TooLarge(format!(
                 "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
                 release.steps.len()
@@ -196,7 +196,7 @@ impl Releases {
         }
         // Deletions are allowed in a read-only synced namespace: deleting a prompt or skill that differs lets the sync
         // fetch the other site's content.
-        if let ReleaseEntryKind::Resource(put) = &release.form
+        if let ReleaseEntryKind::Resource(put) = &release.entry_kind
             && put.resource.is_some()
         {
             self.log.check_locally_owned(caller, &put.key.namespace)?;
@@ -217,7 +217,7 @@ impl Releases {
             };
             match checked {
                 Ok(warning) => warnings.extend(warning.map(named)),
-                Err(Error::Invalid(why)) => return Err(Error::Invalid(named(why))),
+                Err(Error::Invalid(reason)) => return Err(Error::Invalid(named(reason))),
                 Err(error) => return Err(error),
             }
         }
@@ -228,11 +228,11 @@ impl Releases {
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
         let names = RejectionContext::from_release(&release);
         let command = release.into_command();
-        let series = caller.routing.series.as_ref();
+        let series = caller.release_options.multi_part.as_ref();
         if let Some(id) = series.and_then(|series| series.claimed) {
             Box::pin(self.check_author(caller, id)).await?;
         }
-        let outcome = if caller.routing.is_dry_run {
+        let outcome = if caller.release_options.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
         } else if let Some(series) = series.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
             Some(Box::pin(self.log.propose_release_part(caller, series, command)).await?)
@@ -243,7 +243,7 @@ impl Releases {
             Some(Outcome::Released(id)) => Ok(Some(id)),
             None => Ok(None),
             Some(done) if done.is_change_applied() => Ok(None),
-            Some(refusal) => Err(names.error(refusal)),
+            Some(rejection) => Err(names.error(rejection)),
         }
     }
 
@@ -274,7 +274,7 @@ impl Releases {
     }
 
     async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut ReleaseResult) -> Result<()> {
-        if caller.routing.is_dry_run {
+        if caller.release_options.is_dry_run {
             released
                 .warnings
                 .extend(self.proposals.dry_run_edit(caller, edit).await?);
@@ -310,7 +310,7 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
     ProposalEdit {
         edit,
         steps: release.steps,
-        resource: match release.form {
+        resource: match release.entry_kind {
             ReleaseEntryKind::Resource(put) => Some(put),
             _ => None,
         },
@@ -320,9 +320,9 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
 /// Attaches the caller's reason to the steps. For a proposal, returns the single reason that covers all
 /// steps.
 fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
-    let reason = &caller.routing.reason;
-    if caller.routing.proposal.is_some() {
-        if !caller.routing.emergency.is_empty() {
+    let reason = &caller.release_options.reason;
+    if caller.release_options.proposal.is_some() {
+        if !caller.release_options.emergency.is_empty() {
             return Err(Error::Invalid(
                 "an emergency change is published immediately: it cannot be proposed or scheduled".to_owned(),
             ));
@@ -360,24 +360,24 @@ struct RejectionContext {
 impl RejectionContext {
     fn from_release(release: &Release) -> RejectionContext {
         let (mut steps, mut resource) = (Vec::new(), String::new());
-        match &release.form {
-            ReleaseEntryKind::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
+        match &release.entry_kind {
+            ReleaseEntryKind::Batch => steps.extend(release.steps.iter().map(|step| step.key().clone())),
             ReleaseEntryKind::Resource(put) => {
                 resource = format!("{} {}", put.key.kind.as_str(), put.key.name)
             }
-            ReleaseEntryKind::Plain | ReleaseEntryKind::Listed(_) => {}
+            ReleaseEntryKind::Single | ReleaseEntryKind::RemoveByIds(_) => {}
         }
         RejectionContext { steps, resource }
     }
 
-    fn error(&self, refusal: Outcome) -> Error {
-        match refusal {
+    fn error(&self, rejection: Outcome) -> Error {
+        match rejection {
             Outcome::CasMismatch => Error::CasMismatch,
             Outcome::GrayRefused(error)
             | Outcome::BatchRefused {
                 reason: BatchStepError::Gray(error),
                 ..
-            } => gray_error(error),
+            } => gray_rejection_error(error),
             Outcome::BatchRefused { position, reason } => {
                 let key = usize::try_from(position).ok().and_then(|at| self.steps.get(at));
                 let name = key.map(config_display_name).unwrap_or_default();
@@ -396,8 +396,8 @@ fn config_display_name(key: &ConfigKey) -> String {
     format!("{}/{}", key.group(), key.data_id())
 }
 
-pub(super) fn gray_error(refusal: GrayError) -> Error {
-    let code = match refusal {
+pub(super) fn gray_rejection_error(rejection: GrayError) -> Error {
+    let code = match rejection {
         GrayError::TooMany => 20_010,
         GrayError::RuleFormat => 20_011,
         GrayError::RuleVersion => 20_012,
@@ -405,6 +405,6 @@ pub(super) fn gray_error(refusal: GrayError) -> Error {
     };
     Error::Gray {
         code,
-        text: refusal.to_string(),
+        text: rejection.to_string(),
     }
 }

@@ -45,7 +45,7 @@ pub struct MigrationServices {
     /// Sync with a remote registry.
     pub follow: Arc<follow::RegistrySync>,
     /// The services that the sync reads and writes.
-    pub follower: Arc<follow::SyncDependencies>,
+    pub sync_dependencies: Arc<follow::SyncDependencies>,
     /// Server-side import jobs.
     pub imports: imports::ImportJobs,
     /// Writes imported items.

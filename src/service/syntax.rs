@@ -116,7 +116,7 @@ impl SyntaxChecker {
         if mode == Mode::Off {
             return Ok(None);
         }
-        let is_variant = publish.variant != VersionSelector::Formal;
+        let is_variant = publish.version != VersionSelector::Formal;
         let formal = is_variant.then(|| self.state.get(key)).flatten();
         // A client that encrypts a config also encrypts its gray versions.
         let is_variant_encrypted =

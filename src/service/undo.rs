@@ -64,18 +64,18 @@ impl Services {
             return Ok(None);
         };
         let mut caller = caller.clone();
-        if caller.routing.reason.is_empty() {
-            caller.routing.reason = format!("undo: release {oldest}");
+        if caller.release_options.reason.is_empty() {
+            caller.release_options.reason = format!("undo: release {oldest}");
         }
-        if parts.len() > 1 && !caller.routing.is_dry_run {
+        if parts.len() > 1 && !caller.release_options.is_dry_run {
             // Do a dry run first, so that a permission or a rule does not stop the undo halfway.
             let mut asking = caller.clone();
-            asking.routing.is_dry_run = true;
+            asking.release_options.is_dry_run = true;
             for part in &parts {
                 releases.execute(&asking, part.clone()).await?;
             }
         }
-        (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.routing.is_dry_run);
+        (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.release_options.is_dry_run);
         for part in parts {
             undone.released.add(releases.execute(&caller, part).await?);
         }
@@ -101,7 +101,7 @@ impl Services {
             return Ok(Default::default());
         }
         let (release, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
-        let mut parts = match caller.routing.proposal {
+        let mut parts = match caller.release_options.proposal {
             Some(_) => Vec::from_iter((!release.is_empty()).then_some(release)),
             None => release.into_parts(),
         };

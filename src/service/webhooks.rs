@@ -69,12 +69,12 @@ pub struct Webhooks {
     documents: Documents,
     wakeups: Arc<WebhookWaker>,
     node: Arc<ThisNode>,
-    others: PeerQuerier,
+    peers: PeerQuerier,
     egress: EgressSettings,
-    pace: WebhookRateLimiter,
+    rate_limiter: WebhookRateLimiter,
     pub(super) attempts: DeliveryAttemptLog,
     /// The current alerts; `None` before the leader's first check.
-    findings: ArcSwapOption<AlertCheckResult>,
+    alerts: ArcSwapOption<AlertCheckResult>,
 }
 
 /// Wakes the tasks of the webhooks when a webhook has changed.
@@ -135,11 +135,11 @@ impl Webhooks {
             documents: Documents::new(&shared.log, &shared.state),
             wakeups,
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             egress,
-            pace: WebhookRateLimiter::default(),
+            rate_limiter: WebhookRateLimiter::default(),
             attempts: DeliveryAttemptLog::default(),
-            findings: ArcSwapOption::empty(),
+            alerts: ArcSwapOption::empty(),
         }
     }
 
@@ -159,7 +159,7 @@ impl Webhooks {
     fn statuses(&self, end: u64) -> impl Iterator<Item = HookStatus> {
         (1..=HOOKS_MAX).filter_map(move |number| {
             let hook = self.hook(number).transpose()?;
-            let progress = hook.clone().and_then(|_| self.progress(number));
+            let progress = hook.clone().and_then(|_| self.delivery_position(number));
             let progress = progress.unwrap_or_else(|error| DeliveryPosition {
                 next: end,
                 error: error.to_string(),
@@ -218,7 +218,7 @@ impl Webhooks {
         self.hook(number)?.ok_or_else(|| hook_not_found(number))
     }
 
-    fn progress(&self, number: u32) -> Result<DeliveryPosition> {
+    fn delivery_position(&self, number: u32) -> Result<DeliveryPosition> {
         Ok(self
             .documents
             .get::<DeliveryPosition>(&number)?
@@ -363,7 +363,7 @@ impl Webhooks {
     pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
         let hook = self.require_hook(number)?;
         let message = message::test_message(&self.node, clock::wall_ms());
-        self.pace.record_test_message(&hook, clock::now());
+        self.rate_limiter.record_test_message(&hook, clock::now());
         Ok(Sender::new(&hook, &self.egress).send(&message).await)
     }
 

@@ -158,7 +158,7 @@ fn next_entry(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
         term: Term(1),
         index: Index(last.0.index.0 + 1),
     };
-    let entry = Entry::seal(id, EntryKind::Command, payload.clone(), last.1);
+    let entry = Entry::with_checksum(id, EntryKind::Command, payload.clone(), last.1);
     *last = (id, entry.checksum);
     entry
 }

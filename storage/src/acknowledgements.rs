@@ -62,10 +62,10 @@ mod tests {
 
     #[test]
     fn highest_acknowledgement_per_term_is_kept() {
-        let refused = reply(
+        let rejected = reply(
             1,
             AppendReply::Rejected {
-                asked: Index(9),
+                previous_index: Index(9),
                 hint: EntryId::default(),
             },
         );
@@ -73,14 +73,14 @@ mod tests {
             (NodeId(1), accepted_reply(1, 5)),
             (NodeId(1), accepted_reply(1, 7)),
             (NodeId(1), accepted_reply(1, 6)),
-            (NodeId(1), refused.clone()),
+            (NodeId(1), rejected.clone()),
             (NodeId(1), accepted_reply(1, 8)),
             (NodeId(1), accepted_reply(2, 8)),
             (NodeId(3), accepted_reply(2, 9)),
         ];
         let left = [
             (NodeId(1), accepted_reply(1, 7)),
-            (NodeId(1), refused),
+            (NodeId(1), rejected),
             (NodeId(1), accepted_reply(1, 8)),
             (NodeId(1), accepted_reply(2, 8)),
             (NodeId(3), accepted_reply(2, 9)),

@@ -22,7 +22,7 @@ pub(crate) struct Ballast {
     path: PathBuf,
     bytes: u64,
     /// Set if the file system does not support preallocation. No ballast file is used in that case.
-    is_impossible: bool,
+    is_unsupported: bool,
 }
 
 impl Ballast {
@@ -31,20 +31,20 @@ impl Ballast {
         Ballast {
             bytes: fs::metadata(&path).map_or(0, |metadata| metadata.len()),
             path,
-            is_impossible: false,
+            is_unsupported: false,
         }
     }
 
     /// Grows the ballast file to its full size. Call this while the volume has enough space.
     pub(crate) fn fill(&mut self) {
-        if self.bytes >= BALLAST_BYTES || self.is_impossible {
+        if self.bytes >= BALLAST_BYTES || self.is_unsupported {
             return;
         }
         let allocate = |file| platform::allocate(&file, BALLAST_BYTES);
         match self.file().and_then(allocate) {
             Ok(()) => self.bytes = BALLAST_BYTES,
             Err(error) => {
-                self.is_impossible = !crate::space::is_disk_full_error(&error);
+                self.is_unsupported = !crate::space::is_disk_full_error(&error);
                 tracing::debug!(path = %self.path.display(), %error, "failed to reserve disk space");
             }
         }
@@ -92,7 +92,7 @@ mod tests {
         let mut ballast = Ballast::open(path.clone());
         assert!(!ballast.release_for_write(0, 100));
         ballast.fill();
-        assert!(!ballast.is_impossible, "preallocation failed in {path:?}");
+        assert!(!ballast.is_unsupported, "preallocation failed in {path:?}");
         assert!(ballast.release_for_write(1 << 20, 100));
         assert!(
             !ballast.release_for_write(0, BALLAST_BYTES),

@@ -78,7 +78,7 @@ pub(crate) fn os_error_remedy(error: &io::Error) -> &'static str {
     }
     match (platform::exhausted_file_limit(error), error.kind()) {
         (Some(FileLimit::Process), _) => REMEDY_RAISE_OPEN_FILE_LIMIT,
-        (Some(FileLimit::Machine), _) => "raise the system-wide open file limit (fs.file-max)",
+        (Some(FileLimit::System), _) => "raise the system-wide open file limit (fs.file-max)",
         (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the user that runs the server",
         (None, ErrorKind::StorageFull) => "free up space on the volume",
         (None, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {

@@ -18,7 +18,7 @@ use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal;
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{Mark, MarkFile, Slots};
+use crate::mark::{LogCheckpoint, CheckpointFile, CheckpointSlots};
 use crate::open::{self, OpenMode};
 use crate::space::{DiskBudget, statvfs};
 use crate::table::{Tables, TablesContext};
@@ -35,7 +35,7 @@ pub(crate) struct InitialContents {
 
 impl InitialContents {
     /// Last entry that is initially synced and committed.
-    fn last(&self) -> LogBase {
+    fn last_entry(&self) -> LogBase {
         self.first.as_ref().map_or(self.base.base, entry_position)
     }
 }
@@ -49,7 +49,7 @@ pub struct DataDir {
     /// Contents of the FORMAT file; `None` if it is missing, or if it is corrupt and can be recreated from the identity
     /// in the file `mark`.
     pub(crate) format: Option<Format>,
-    pub(crate) slots: Slots,
+    pub(crate) slots: CheckpointSlots,
 }
 
 /// Initialization stage of a data directory.
@@ -58,7 +58,7 @@ pub enum InitStage {
     /// The directory is empty. The node must decide whether to bootstrap a cluster or to join one.
     Empty,
     /// The identity of the node is recorded. [`DataDir::finish_init`] completes the initialization.
-    Begun {
+    Started {
         /// ID of the node.
         node_id: NodeId,
         /// The random incarnation of the node.
@@ -93,7 +93,7 @@ impl DataDir {
             other => other.into(),
         })?;
         dir::reject_foreign_files(&paths)?;
-        let lock = DataDirLock::take(&paths)?;
+        let lock = DataDirLock::acquire(&paths)?;
         DataDir::from_locked_directory(paths, lock, faults)
     }
 
@@ -119,8 +119,8 @@ impl DataDir {
 
     /// Reads the identity of the node that owns the directory.
     pub(crate) fn read(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
-        let slots = Slots::read(&paths.mark_file())?;
-        let has_started = matches!(slots, Slots::Read { mark, .. } if mark.boot.0 > 0);
+        let slots = CheckpointSlots::read(&paths.mark_file())?;
+        let has_started = matches!(slots, CheckpointSlots::Read { mark, .. } if mark.boot.0 > 0);
         let format = match Format::load(&paths) {
             Err(OpenError::FormatDamaged { .. }) if has_started => None,
             loaded => loaded?,
@@ -144,13 +144,13 @@ impl DataDir {
             return Ok(InitStage::Formed);
         }
         match self.slots {
-            Slots::Read { mark, .. } if mark.boot.0 > 0 => Ok(InitStage::Formed),
-            Slots::Read { mark, .. } => Ok(InitStage::Begun {
+            CheckpointSlots::Read { mark, .. } if mark.boot.0 > 0 => Ok(InitStage::Formed),
+            CheckpointSlots::Read { mark, .. } => Ok(InitStage::Started {
                 node_id: mark.node_id,
                 incarnation: mark.incarnation,
                 cluster_id: mark.cluster_id,
             }),
-            Slots::Missing | Slots::Lost => {
+            CheckpointSlots::Missing | CheckpointSlots::Lost => {
                 self.reject_existing_data()?;
                 Ok(InitStage::Empty)
             }
@@ -171,17 +171,17 @@ impl DataDir {
         if self.stage()? != InitStage::Empty {
             return Err(self.wrong_stage_error("empty"));
         }
-        for leftover in [self.paths.wal(), self.paths.state(), self.paths.mark_file()] {
+        for leftover in [self.paths.wal(), self.paths.state_dir(), self.paths.mark_file()] {
             dir::move_to_quarantine(&self.paths, &leftover)?;
         }
-        let mark = Mark {
+        let mark = LogCheckpoint {
             cluster_id,
             node_id,
             incarnation,
-            ..Mark::default()
+            ..LogCheckpoint::default()
         };
-        MarkFile::create(&self.paths.mark_file(), mark, &self.faults)?;
-        self.slots = Slots::read(&self.paths.mark_file())?;
+        CheckpointFile::create(&self.paths.mark_file(), mark, &self.faults)?;
+        self.slots = CheckpointSlots::read(&self.paths.mark_file())?;
         self.check_failpoint(FailPoint::FormationMark)
     }
 
@@ -211,14 +211,14 @@ impl DataDir {
         memberships: &[(Index, Configuration)],
         fill: impl FnOnce(&Tables) -> Result<(), StorageError>,
     ) -> Result<(), OpenError> {
-        let InitStage::Begun {
+        let InitStage::Started {
             node_id, incarnation, ..
         } = self.stage()?
         else {
             return Err(self.wrong_stage_error("begun"));
         };
         self.reject_existing_data()?;
-        for leftover in [self.paths.wal(), self.paths.state()] {
+        for leftover in [self.paths.wal(), self.paths.state_dir()] {
             dir::move_to_quarantine(&self.paths, &leftover)?;
         }
         self.create_wal(beginning)?;
@@ -232,13 +232,13 @@ impl DataDir {
         dir::sync_directory(&self.paths.root)?;
         self.check_failpoint(FailPoint::FormationState)?;
         membership::store(&self.paths.members_file(), memberships, &self.faults)?;
-        let Slots::Read { mark, sequence, .. } = self.slots else {
+        let CheckpointSlots::Read { mark, sequence, .. } = self.slots else {
             return Err(self.wrong_stage_error("begun"));
         };
-        let mut file = MarkFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
-        let synced = beginning.last();
+        let mut file = CheckpointFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
+        let synced = beginning.last_entry();
         let cluster_id_known = Some(cluster_id);
-        file.write_both_slots(Mark {
+        file.write_both_slots(LogCheckpoint {
             cluster_id: cluster_id_known,
             term: synced.id.term,
             synced,
@@ -252,7 +252,7 @@ impl DataDir {
         };
         format.store(&self.paths, &self.faults)?;
         self.format = Some(format);
-        self.slots = Slots::read(&self.paths.mark_file())?;
+        self.slots = CheckpointSlots::read(&self.paths.mark_file())?;
         Ok(())
     }
 
@@ -272,14 +272,14 @@ impl DataDir {
     /// # Errors
     /// The file `mark` (node identity, vote and fsync position) is unreadable, or the disk failed.
     pub fn mark_as_stale_copy(self, seen: Boot) -> Result<(), OpenError> {
-        let Slots::Read { mark, sequence, .. } = self.slots else {
+        let CheckpointSlots::Read { mark, sequence, .. } = self.slots else {
             return Err(OpenError::MarkLost {
                 folder: self.paths.root,
             });
         };
         let boot = mark.boot.max(seen);
-        let mut file = MarkFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
-        file.write_both_slots(Mark {
+        let mut file = CheckpointFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
+        file.write_both_slots(LogCheckpoint {
             boot,
             suspicion: Some(Boot(boot.0 + 1)),
             is_old_copy: true,
@@ -291,17 +291,17 @@ impl DataDir {
     /// The node's identity from the file `mark`, or from the FORMAT file if that is unreadable.
     pub fn identity(&self) -> Option<(NodeId, Incarnation, Option<ClusterId>)> {
         match (self.slots, self.format) {
-            (Slots::Read { mark, .. }, _) => Some((mark.node_id, mark.incarnation, mark.cluster_id)),
+            (CheckpointSlots::Read { mark, .. }, _) => Some((mark.node_id, mark.incarnation, mark.cluster_id)),
             (_, Some(format)) => Some((format.node_id, format.incarnation, Some(format.cluster_id))),
             _ => None,
         }
     }
 
     /// Creates the context for the state tables of this directory.
-    pub(crate) fn tables_context(&self, room: Arc<DiskBudget>) -> TablesContext {
+    pub(crate) fn tables_context(&self, disk_budget: Arc<DiskBudget>) -> TablesContext {
         TablesContext {
             paths: self.paths.clone(),
-            room,
+            disk_budget,
             faults: self.faults.clone(),
             lock: Arc::clone(&self.lock),
         }
@@ -311,7 +311,7 @@ impl DataDir {
     /// is corrupt.
     fn create_wal(&self, beginning: &InitialContents) -> Result<(), StorageError> {
         let wal = Wal::open(&self.paths.wal(), &self.lock, false)?;
-        let EntryId { term, index: commit } = beginning.last().id;
+        let EntryId { term, index: commit } = beginning.last_entry().id;
         let hard_state = HardState {
             term,
             vote: None,
@@ -342,7 +342,7 @@ impl DataDir {
     fn wrong_stage_error(&self, needed: &'static str) -> OpenError {
         let found = match self.stage() {
             Ok(InitStage::Empty) => "empty",
-            Ok(InitStage::Begun { .. }) => "begun",
+            Ok(InitStage::Started { .. }) => "begun",
             Ok(InitStage::Formed) | Err(_) => "formed",
         };
         OpenError::WrongStage {
@@ -365,12 +365,12 @@ fn bootstrap_entry(configuration: &Configuration) -> Entry {
         term: Term(1),
         index: Index(1),
     };
-    Entry::seal(id, EntryKind::Configuration, configuration.encode(), Checksum(0))
+    Entry::with_checksum(id, EntryKind::Configuration, configuration.encode(), Checksum(0))
 }
 
 /// Describes any data in the directory that cannot come from an interrupted initialization.
 pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, StorageError> {
-    for (dir, name) in [(paths.wal(), "wal"), (paths.state(), "state")] {
+    for (dir, name) in [(paths.wal(), "wal"), (paths.state_dir(), "state")] {
         if has_tables(&dir)? {
             return Ok(Some(format!("{name}/ has table files")));
         }
@@ -391,7 +391,7 @@ pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, St
 }
 
 /// Returns whether [`DataDir::finish_init`] writes this item into a new log.
-fn is_initial_log_item(item: &journal::Item<'_>) -> bool {
+fn is_initial_log_item(item: &journal::BatchItem<'_>) -> bool {
     match <[u8; 8]>::try_from(item.key).map(u64::from_be_bytes) {
         Ok(index) => {
             let entry = codec::decode_slice(item.value);

@@ -17,9 +17,9 @@ use fjall::CompressionType;
 
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
-use crate::finding::Finding;
+use crate::finding::RecoveryFinding;
 use crate::internals::{self, Tree};
-use crate::journal::{self, Database};
+use crate::journal::{self, DatabaseKind};
 use crate::platform;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
 
@@ -48,14 +48,14 @@ pub(crate) struct DatabaseScan {
     /// behind.
     leftovers: Vec<PathBuf>,
     /// Missing or invalid files that have fixed content and can be recreated.
-    constants: Vec<(PathBuf, &'static [u8])>,
+    invalid_static_files: Vec<(PathBuf, &'static [u8])>,
     /// Directories and files that fjall writes to.
-    written: Vec<PathBuf>,
+    writable_paths: Vec<PathBuf>,
 }
 
 impl DatabaseScan {
     /// Scans the directory without modifying it.
-    pub(crate) fn scan_directory(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+    pub(crate) fn scan_directory(dir: &Path, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::default();
         if !dir::exists(dir)? {
             survey.damage.push(format!("{} is missing", dir.display()));
@@ -71,7 +71,7 @@ impl DatabaseScan {
         }
         keyspaces.sort();
         // Keyspace 0 is internal to fjall, and stores the names of the other keyspaces.
-        let count = if database == Database::Wal { 3 } else { 2 };
+        let count = if database == DatabaseKind::Wal { 3 } else { 2 };
         if keyspaces.len() < count || keyspaces.first().is_some_and(|(number, _)| *number != 0) {
             let dir = dir.display();
             survey
@@ -88,32 +88,32 @@ impl DatabaseScan {
         Ok(survey)
     }
 
-    fn read_top_level(&mut self, dir: &Path, database: Database) -> Result<(), StorageError> {
+    fn read_top_level(&mut self, dir: &Path, database: DatabaseKind) -> Result<(), StorageError> {
         let (version, lock) = (dir.join("version"), dir.join("lock"));
         if dir::read(&version)?.as_deref() != Some(VERSION_FILE_CONTENT) {
-            self.constants.push((version, VERSION_FILE_CONTENT));
+            self.invalid_static_files.push((version, VERSION_FILE_CONTENT));
         }
         if dir::exists(&lock)? {
-            self.written.push(lock);
+            self.writable_paths.push(lock);
         } else {
-            self.constants.push((lock, b""));
+            self.invalid_static_files.push((lock, b""));
         }
         let mut has_journal = false;
         for path in dir::list(dir)? {
             let name = path.file_name().and_then(|name| name.to_str());
             if journal::journal_number(&path).is_some() {
                 has_journal = true;
-                self.written.push(path);
+                self.writable_paths.push(path);
             } else if name.is_none_or(|name| name.to_ascii_lowercase().ends_with(".jnl")) {
                 self.strays.push(path);
             }
         }
         // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether any rows
         // are missing.
-        if !has_journal && database == Database::State {
-            self.constants.push((dir.join("0.jnl"), b""));
+        if !has_journal && database == DatabaseKind::State {
+            self.invalid_static_files.push((dir.join("0.jnl"), b""));
         }
-        self.written.push(dir.to_owned());
+        self.writable_paths.push(dir.to_owned());
         Ok(())
     }
 
@@ -131,7 +131,7 @@ impl DatabaseScan {
             match manifest::parse_manifest_number(&path) {
                 Some(number) if number > manifest.number => self.leftovers.push(path),
                 Some(_) => {}
-                None if name == "tables" => self.written.push(path),
+                None if name == "tables" => self.writable_paths.push(path),
                 None if name.starts_with('v') || name == "blobs" => self.strays.push(path),
                 None => {}
             }
@@ -146,19 +146,19 @@ impl DatabaseScan {
                 self.strays.push(path);
             }
         }
-        self.written.push(keyspace.to_owned());
+        self.writable_paths.push(keyspace.to_owned());
         self.tables.extend(manifest.tables);
         Ok(())
     }
 
     /// Checks that this process has write permission for every path that fjall writes to.
     pub(crate) fn check_permissions(&self) -> Result<(), StorageError> {
-        self.written.iter().try_for_each(|path| check_writable(path))
+        self.writable_paths.iter().try_for_each(|path| check_writable(path))
     }
 
     /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the trailer of each
     /// table, and all of fjall's small internal tables.
-    pub(crate) fn with_quick_checks(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+    pub(crate) fn with_quick_checks(dir: &Path, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::scan_directory(dir, database)?;
         for table in &survey.tables {
             let is_own = table
@@ -185,10 +185,10 @@ impl DatabaseScan {
 
     /// Moves all files that fjall would delete or fail on out of the directory, and writes the missing constant files.
     /// Orphaned files remain in the data directory until [`dispose_of_orphans`].
-    pub(crate) fn prepare(&self, paths: &Paths, findings: &mut Vec<Finding>) -> Result<(), StorageError> {
+    pub(crate) fn prepare_for_open(&self, paths: &Paths, findings: &mut Vec<RecoveryFinding>) -> Result<(), StorageError> {
         for stray in &self.strays {
             let moved = dir::move_to_quarantine(paths, stray)?;
-            findings.extend(moved.map(|moved| Finding::Stray {
+            findings.extend(moved.map(|moved| RecoveryFinding::Stray {
                 path: stray.clone(),
                 moved,
             }));
@@ -199,10 +199,10 @@ impl DatabaseScan {
             let name = parts.join("-");
             dir::rename(path, &paths.root.join(format!("{ORPHAN_PREFIX}{name}")))?;
         }
-        for (path, content) in &self.constants {
+        for (path, content) in &self.invalid_static_files {
             dir::move_to_quarantine(paths, path)?;
             dir::write_file_atomically(path, content)?;
-            findings.push(Finding::Rewritten(path.clone()));
+            findings.push(RecoveryFinding::Rewritten(path.clone()));
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use raft::{Incarnation, NodeId};
 use crate::ClusterId;
 use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
-use crate::journal::Database;
+use crate::journal::DatabaseKind;
 use crate::platform;
 use crate::space::is_disk_full_error;
 
@@ -33,10 +33,10 @@ pub struct Paths {
 
 impl Paths {
     /// The directory of a database.
-    pub(crate) fn database_dir(&self, database: Database) -> PathBuf {
+    pub(crate) fn database_dir(&self, database: DatabaseKind) -> PathBuf {
         match database {
-            Database::Wal => self.wal(),
-            Database::State => self.state(),
+            DatabaseKind::Wal => self.wal(),
+            DatabaseKind::State => self.state_dir(),
         }
     }
 
@@ -56,7 +56,7 @@ impl Paths {
     }
 
     /// Directory of the state tables, a fjall database.
-    pub fn state(&self) -> PathBuf {
+    pub fn state_dir(&self) -> PathBuf {
         self.root.join("state")
     }
 
@@ -81,12 +81,12 @@ impl Paths {
     }
 
     /// The FORMAT file, which is written last when a data directory is initialized.
-    pub fn format(&self) -> PathBuf {
+    pub fn format_file(&self) -> PathBuf {
         self.root.join("FORMAT")
     }
 
     /// Lock file, locked as long as the process runs.
-    pub fn lock(&self) -> PathBuf {
+    pub fn lock_file(&self) -> PathBuf {
         self.root.join("LOCK")
     }
 
@@ -107,8 +107,8 @@ pub(crate) struct DataDirLock {
 
 impl DataDirLock {
     /// Acquires the lock and writes this process's ID into the file, for the error messages of other processes.
-    pub(crate) fn take(paths: &Paths) -> Result<DataDirLock, OpenError> {
-        let path = paths.lock();
+    pub(crate) fn acquire(paths: &Paths) -> Result<DataDirLock, OpenError> {
+        let path = paths.lock_file();
         let error = |source| OpenError::io("cannot lock", &path, source);
         let file = OpenOptions::new()
             .read(true)
@@ -148,7 +148,7 @@ impl DataDirLock {
 
     /// Acquires the lock for read-only access. A volume that is mounted read-only needs no lock.
     pub(crate) fn acquire_read_only(paths: &Paths) -> Result<DataDirLock, OpenError> {
-        match DataDirLock::take(paths) {
+        match DataDirLock::acquire(paths) {
             Err(OpenError::Io { source, .. }) if source.kind() == io::ErrorKind::ReadOnlyFilesystem => {
                 Ok(DataDirLock::from_locked_file(None, paths))
             }
@@ -159,8 +159,8 @@ impl DataDirLock {
     fn from_locked_file(file: Option<File>, paths: &Paths) -> DataDirLock {
         DataDirLock {
             file,
-            path: paths.lock(),
-            format: paths.format(),
+            path: paths.lock_file(),
+            format: paths.format_file(),
         }
     }
 
@@ -217,7 +217,7 @@ const KNOWN_FILE_NAMES: [&str; 12] = [
 /// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
 /// directory. Hidden files and the `lost+found` of a volume are ignored.
 pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
-    if exists(&paths.format())? || exists(&paths.mark_file())? {
+    if exists(&paths.format_file())? || exists(&paths.mark_file())? {
         return Ok(());
     }
     let listing = fs::read_dir(&paths.root);
@@ -232,7 +232,7 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
         };
         let file = entry.file_type().is_ok_and(|kind| kind.is_file());
         if file && (name == "index" || numbered("log_") || numbered("snapshot_")) {
-            return Err(OpenError::ForeignFolder {
+            return Err(OpenError::ForeignDirectory {
                 folder: paths.root.clone(),
                 file: name,
             });
@@ -319,7 +319,7 @@ impl Format {
 
     /// Reads the FORMAT file; `None` if it does not exist.
     pub(crate) fn load(paths: &Paths) -> Result<Option<Format>, OpenError> {
-        let path = paths.format();
+        let path = paths.format_file();
         match fs::read(&path) {
             Ok(bytes) => {
                 let text = String::from_utf8_lossy(&bytes);
@@ -331,7 +331,7 @@ impl Format {
     }
 
     pub(crate) fn store(self, paths: &Paths, faults: &Faults) -> Result<(), StorageError> {
-        replace_file(&paths.format(), self.to_text().as_bytes(), faults)
+        replace_file(&paths.format_file(), self.to_text().as_bytes(), faults)
     }
 }
 

@@ -67,13 +67,13 @@ pub enum StorageError {
     },
     /// A large write was not started because there is not enough free space. No I/O has failed.
     #[error("not enough free space on the volume: {0}")]
-    NoRoom(#[from] InsufficientSpace),
+    InsufficientSpace(#[from] InsufficientSpace),
     /// The data directory is no longer at the path at which it was opened.
     #[error(
         "the data directory {folder} was deleted, moved or replaced while this node was running: later writes are \
          lost; move the directory back, or start this node on an empty one and let it rejoin its cluster"
     )]
-    FolderGone {
+    DirectoryMissing {
         /// The path at which the data directory was opened.
         folder: PathBuf,
     },
@@ -117,7 +117,7 @@ pub enum OpenError {
         "{folder} contains r-nacos data ({file}) and was not modified; set RNACOS_DATA_DIR to an empty directory, \
          start the server, and run `rnacos import r-nacos {folder}` (docs/guides/migrate-from-r-nacos.md)"
     )]
-    ForeignFolder {
+    ForeignDirectory {
         /// The data directory.
         folder: PathBuf,
         /// The file that identified the data as r-nacos data.
@@ -183,7 +183,7 @@ pub enum OpenError {
         "{folder} already contains node data and was not modified: restore into an empty directory (--data-dir), or \
          move this one away first"
     )]
-    HoldsData {
+    HasData {
         /// The data directory.
         folder: PathBuf,
     },
@@ -262,7 +262,7 @@ pub enum OpenError {
          be trusted as a member; remove it from its cluster, move the data directory away, and start the node with \
          RNACOS_RAFT_JOIN_ADDR; if it is a single node, run `rnacos recover accept-loss`"
     )]
-    TwoVotes {
+    ConflictingVotes {
         /// The data directory.
         folder: PathBuf,
         /// The term with the conflicting votes.
@@ -278,7 +278,7 @@ pub enum OpenError {
          this state; if you have the latest files, restore them; otherwise run `rnacos recover inspect` to see what \
          is missing and `rnacos recover accept-loss` to continue without it, or restore a backup of {folder}"
     )]
-    LoneSuspect {
+    SingleNodeSuspect {
         /// The data directory.
         folder: PathBuf,
         /// The evidence of data loss.
@@ -292,7 +292,7 @@ pub enum OpenError {
          copy of these files, restore it; otherwise run `rnacos recover inspect` to see what would be lost, then \
          restore a backup or run `rnacos recover accept-loss`"
     )]
-    LoneDamaged {
+    SingleNodeCorrupt {
         /// Description of the corruption.
         reason: String,
     },
@@ -307,7 +307,7 @@ pub enum OpenError {
     },
     /// The quarantine directory `aside/` contains nothing to restore under this name.
     #[error("{folder} contains no {what}; run `rnacos recover inspect` to list its contents")]
-    NotAside {
+    NotQuarantined {
         /// Path of the quarantine directory, `aside/`.
         folder: PathBuf,
         /// The name that was not found.
@@ -315,7 +315,7 @@ pub enum OpenError {
     },
     /// The quarantined data to be restored is corrupt.
     #[error("the quarantined data is corrupt ({reason}); nothing was changed: {hint}")]
-    AsideDamaged {
+    QuarantineCorrupt {
         /// Description of the corruption.
         reason: String,
         /// Hint on whether the data can still be used.
@@ -331,7 +331,7 @@ pub enum OpenError {
 pub enum ReadError {
     /// The entry was compacted or does not exist yet.
     #[error("entry {asked} is not in the log (it starts at {first})")]
-    Gone {
+    Compacted {
         /// First index of the requested range.
         asked: Index,
         /// First index of the log.

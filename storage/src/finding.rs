@@ -6,7 +6,7 @@ use raft::{Boot, Index};
 
 /// A problem that was found while opening a data directory. Its message says how it was handled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Finding {
+pub enum RecoveryFinding {
     /// A torn write at the end of a journal, the usual result of a crash.
     #[error(
         "{journal} ended with an incomplete write that was never acknowledged ({reason}); truncated it at byte \

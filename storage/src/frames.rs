@@ -24,7 +24,7 @@ pub struct FrameFile {
     file: File,
     bytes: u64,
     /// Temporary path, until the file replaces the previous one.
-    draft: Option<PathBuf>,
+    temp_path: Option<PathBuf>,
 }
 
 impl FrameFile {
@@ -58,7 +58,7 @@ impl FrameFile {
             path: path.to_owned(),
             file,
             bytes,
-            draft: None,
+            temp_path: None,
         }))
     }
 
@@ -77,7 +77,7 @@ impl FrameFile {
             path: path.to_owned(),
             file,
             bytes: MAGIC.len() as u64,
-            draft: Some(draft),
+            temp_path: Some(draft),
         })
     }
 
@@ -106,7 +106,7 @@ impl FrameFile {
     /// # Errors
     /// An I/O error. The previous file may still be in place.
     pub fn replace_original(&mut self) -> io::Result<()> {
-        if let Some(draft) = self.draft.take() {
+        if let Some(draft) = self.temp_path.take() {
             self.file.sync_all()?;
             fs::rename(draft, &self.path)?;
         }

@@ -28,7 +28,7 @@ impl Tables {
             return Ok(point);
         }
         self.store()
-            .room
+            .disk_budget
             .check_space_for_snapshot(file.meta().size_bytes)?;
         file.verify()?;
         self.sync()?;
@@ -37,13 +37,13 @@ impl Tables {
         let marker = unfinished.then(|| Ok((Bytes::from_static(&INSTALL_MARKER_KEY), None)));
         let difference = SnapshotDiff {
             store,
-            here: self.view().all_user_rows(),
-            next_here: None,
-            there: file.rows()?,
-            next_there: None,
-            is_over: false,
+            local: self.view().all_user_rows(),
+            next_local: None,
+            incoming: file.rows()?,
+            next_incoming: None,
+            is_done: false,
         };
-        store.write_run(
+        store.write_sorted_run(
             point,
             file.meta().size_bytes,
             marker.into_iter().chain(difference),
@@ -69,32 +69,32 @@ impl Tables {
 /// lockstep. Rows missing from the snapshot are removed, different ones are written, and equal ones are skipped.
 struct SnapshotDiff<'a, T> {
     store: &'a Store,
-    here: Rows,
+    local: Rows,
     /// The next row of the current state, read but not yet compared with the snapshot.
-    next_here: Option<(Bytes, Bytes)>,
-    there: T,
-    next_there: Option<(Bytes, Bytes)>,
-    is_over: bool,
+    next_local: Option<(Bytes, Bytes)>,
+    incoming: T,
+    next_incoming: Option<(Bytes, Bytes)>,
+    is_done: bool,
 }
 
 impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> SnapshotDiff<'_, T> {
     fn next_change(&mut self) -> Result<Option<RowChange>, StorageError> {
         loop {
-            if self.next_here.is_none() {
-                self.next_here = self.here.next().transpose()?;
+            if self.next_local.is_none() {
+                self.next_local = self.local.next().transpose()?;
             }
-            if self.next_there.is_none() {
-                self.next_there = self.there.next().transpose()?;
+            if self.next_incoming.is_none() {
+                self.next_incoming = self.incoming.next().transpose()?;
             }
-            let there = self.next_there.as_ref().map(|(key, _)| key);
+            let there = self.next_incoming.as_ref().map(|(key, _)| key);
             let is_gone = |here: &Bytes| there.is_none_or(|there| here < there);
-            if let Some((key, _)) = self.next_here.take_if(|(key, _)| is_gone(key)) {
+            if let Some((key, _)) = self.next_local.take_if(|(key, _)| is_gone(key)) {
                 return Ok(Some((key, None)));
             }
-            let Some((key, value)) = self.next_there.take() else {
+            let Some((key, value)) = self.next_incoming.take() else {
                 return Ok(None);
             };
-            let here = self.next_here.take_if(|(here, _)| *here == key);
+            let here = self.next_local.take_if(|(here, _)| *here == key);
             if here.is_none_or(|(_, here)| here != value) {
                 return Ok(Some((key, Some(value))));
             }
@@ -106,12 +106,12 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Snap
     type Item = Result<RowChange, StorageError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.is_over {
+        if self.is_done {
             return None;
         }
         let change = self.next_change().transpose();
         if change.is_none() {
-            self.is_over = true;
+            self.is_done = true;
             // All rows are in new table files, which are not part of the state yet.
             return self.store.check_failpoint(FailPoint::InstallPart).err().map(Err);
         }

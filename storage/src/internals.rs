@@ -63,7 +63,7 @@ pub(crate) struct Levels {
 pub(crate) struct Tree {
     pub(crate) db: Database,
     pub(crate) keyspace: Keyspace,
-    /// Held while a snapshot is opened, so that [`Tree::watermark`] cannot miss one.
+    /// Held while a snapshot is opened, so that [`Tree::gc_watermark`] cannot miss one.
     opening: Mutex<()>,
 }
 
@@ -150,7 +150,7 @@ impl Tree {
 
     /// Deletes the files of replaced tables, unless a snapshot still needs them.
     pub(crate) fn delete_replaced_tables(&self) -> fjall::Result<()> {
-        let watermark = self.watermark();
+        let watermark = self.gc_watermark();
         let mut versions = self.keyspace.tree.get_version_history_lock();
         Ok(versions.maintenance(self.keyspace.path(), watermark)?)
     }
@@ -159,12 +159,12 @@ impl Tree {
         // A table's file is deleted when its last reference is dropped. Hold a reference, so that the
         // deletion happens outside the keyspace's lock.
         let _before = self.keyspace.tree.current_version();
-        replace(self.watermark())?;
+        replace(self.gc_watermark())?;
         self.delete_replaced_tables()
     }
 
     /// The sequence number below which no reader needs older versions of rows.
-    fn watermark(&self) -> u64 {
+    fn gc_watermark(&self) -> u64 {
         let tracker = &self.db.supervisor.snapshot_tracker;
         let _opening = self.lock_snapshot_creation();
         if tracker.open_snapshots() == 0 {

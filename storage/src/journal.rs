@@ -61,7 +61,7 @@ const READ_CHUNK_BYTES: usize = 1 << 20;
 
 /// Result of scanning a journal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Scan {
+pub struct JournalScan {
     /// Number of consecutive intact batches at the start of the journal.
     pub batches: u64,
     /// Offset of the end of the intact batches, in bytes.
@@ -89,7 +89,7 @@ pub struct InvalidBatch {
 
 /// One operation of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Item<'a> {
+pub struct BatchItem<'a> {
     /// fjall's number for the keyspace.
     pub keyspace: u64,
     /// Key that the operation writes or removes.
@@ -101,17 +101,17 @@ pub struct Item<'a> {
 }
 
 /// Scans a journal. Memory use does not depend on the size of the input.
-pub fn scan(bytes: &[u8]) -> Scan {
+pub fn scan(bytes: &[u8]) -> JournalScan {
     scan_items(bytes, &mut |_| {})
 }
 
 /// Like [`scan`], but calls `on_item` with the operations of every intact batch before the first invalid one.
-pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
-    continue_scan(Scan::default(), bytes, on_item)
+pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) -> JournalScan {
+    continue_scan(JournalScan::default(), bytes, on_item)
 }
 
 /// Continues a scan with the bytes that follow its intact batches.
-fn continue_scan<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
+fn continue_scan<'a>(mut scan: JournalScan, bytes: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) -> JournalScan {
     let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
@@ -145,10 +145,10 @@ fn continue_scan<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(It
 
 /// Scans a journal file. Keeps only one batch in memory at a time, or the rest of the file after the first invalid
 /// batch.
-fn scan_file(path: &Path) -> Result<Scan, StorageError> {
+fn scan_file(path: &Path) -> Result<JournalScan, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
-    let (mut scan, mut rest) = (Scan::default(), Vec::new());
+    let (mut scan, mut rest) = (JournalScan::default(), Vec::new());
     let mut take = |bytes: &[u8], position: u64| {
         append_content(&mut rest, bytes, position - scan.valid_bytes);
         let mut used = 0;
@@ -163,7 +163,7 @@ fn scan_file(path: &Path) -> Result<Scan, StorageError> {
     Ok(continue_scan(scan, &rest, &mut |_| {}))
 }
 
-impl Scan {
+impl JournalScan {
     fn last_sequence(&self) -> Option<u64> {
         self.sequences.map(|(_, last)| last)
     }
@@ -252,7 +252,7 @@ fn is_next_sequence(sequence: u64, after: Option<u64>) -> bool {
     sequence < SEQUENCE_MAX && after.is_none_or(leap)
 }
 
-fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'static str> {
+fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<BatchItem<'a>>, &'static str> {
     if fields.0.len() < 9 {
         return Err("truncated batch");
     }
@@ -279,7 +279,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'sta
     }
     let key = fields.bytes(key_length).ok_or("truncated batch")?;
     let value = fields.bytes(stored_length as usize).ok_or("truncated batch")?;
-    Ok(Some(Item {
+    Ok(Some(BatchItem {
         keyspace,
         key,
         value,
@@ -287,7 +287,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'sta
     }))
 }
 
-fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) {
+fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) {
     let mut fields = FieldReader(items);
     while !fields.0.is_empty() {
         match next_item(&mut fields) {
@@ -319,7 +319,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
             position += 1;
             continue;
         }
-        let cost = plausible_length(rest);
+        let cost = batch_parse_cost(rest);
         let Some(left) = work_left.checked_sub(cost) else {
             return found.max(1);
         };
@@ -336,7 +336,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
 }
 
 /// Number of bytes that [`parse_batch`] will read.
-fn plausible_length(bytes: &[u8]) -> usize {
+fn batch_parse_cost(bytes: &[u8]) -> usize {
     let Some((count, _)) = parse_start(bytes) else {
         return 0;
     };
@@ -390,21 +390,21 @@ fn for_each_file_chunk(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Res
 /// The database to which a journal belongs. It determines whether an invalid batch is a torn write or
 /// corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Database {
+pub enum DatabaseKind {
     /// The Raft log: every batch is synced before the next one is written.
     Wal,
     /// The state tables: a journal is only synced when it is sealed.
     State,
 }
 
-impl Database {
+impl DatabaseKind {
     /// Returns whether the newest journal may be truncated before this batch, regardless of what follows it.
     ///
     /// NOTE: This is not allowed if the batch is out of order. A sequence number that corruption has increased would
     /// take precedence over newer rows in table files. An old applied position could then shadow newer rows, and the
     /// log would be applied to them again.
     fn may_truncate_at_batch(self, bad: &InvalidBatch) -> bool {
-        self == Database::State && !bad.is_out_of_order
+        self == DatabaseKind::State && !bad.is_out_of_order
     }
 }
 
@@ -417,7 +417,7 @@ pub struct JournalRepairs {
     /// Journals that have lost synced data.
     pub damaged: Vec<JournalTruncation>,
     /// Descriptions of additional corruption.
-    pub missing: Vec<String>,
+    pub other_corruption: Vec<String>,
     /// Number of intact batches in all journals.
     pub batches: u64,
 }
@@ -440,7 +440,7 @@ pub struct JournalTruncation {
 impl JournalRepairs {
     /// Returns whether synced data was lost.
     pub fn is_damaged(&self) -> bool {
-        !self.damaged.is_empty() || !self.missing.is_empty()
+        !self.damaged.is_empty() || !self.other_corruption.is_empty()
     }
 
     /// Describes the corruption in one sentence.
@@ -457,7 +457,7 @@ impl JournalRepairs {
                 cut.offset, cut.reason, cut.batches_after
             )
         });
-        self.missing
+        self.other_corruption
             .iter()
             .cloned()
             .chain(cuts)
@@ -470,11 +470,11 @@ impl JournalRepairs {
 ///
 /// # Errors
 /// A directory or file cannot be read.
-pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, StorageError> {
+pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepairs, StorageError> {
     let mut result = JournalRepairs::default();
     let journals = list_journals(dir)?;
-    if journals.is_empty() && database == Database::Wal {
-        result.missing.push("no journal found".to_owned());
+    if journals.is_empty() && database == DatabaseKind::Wal {
+        result.other_corruption.push("no journal found".to_owned());
     }
     let newest = journals.last().map(|(number, _)| *number);
     let mut before: Option<(u64, Option<u64>)> = None;
@@ -482,7 +482,7 @@ pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, S
         let mut scan = scan_file(&path)?;
         if let Some((number_before, sequence_before)) = before {
             if number != number_before + 1 {
-                result.missing.push(format!(
+                result.other_corruption.push(format!(
                     "journals between {number_before} and {number} are missing"
                 ));
             }
@@ -493,14 +493,14 @@ pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, S
                 // These batches are intact, so they were written completely and are not torn.
                 let batches_after = scan.batches;
                 let reason = "sequence numbers do not continue from the previous journal";
-                scan = Scan {
+                scan = JournalScan {
                     bad: Some(InvalidBatch {
                         reason,
                         batches_after,
                         is_out_of_order: true,
                         ends_at,
                     }),
-                    ..Scan::default()
+                    ..JournalScan::default()
                 };
             }
         }

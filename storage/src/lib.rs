@@ -92,12 +92,12 @@ pub use cause::DatabaseError;
 pub use data_dir::{DataDir, InitStage};
 pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_file_atomically};
 pub use error::{OpenError, ReadError, StorageError};
-pub use finding::Finding;
+pub use finding::RecoveryFinding;
 pub use frames::FrameFile;
 pub use incremental_sync::IncrementalSyncFile;
 pub use log::LogReader;
 pub use metrics::{BATCH_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
-pub use secret_hash::SecretHash;
+pub use secret_hash::SecretHashBuilder;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use space::{InsufficientSpace, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};
@@ -147,7 +147,7 @@ pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>,
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StateLayout {
     /// The tables whose corrupt rows may be discarded if an operator accepts the loss, with names for the report.
-    pub dispensable: &'static [(Table, &'static str)],
+    pub discardable: &'static [(Table, &'static str)],
     /// Reads the membership at the applied position, for a node that has lost its other copies.
     pub membership: Option<ReadMembership>,
 }
@@ -172,7 +172,7 @@ pub struct OpenedStorage {
     /// Snapshot files.
     pub snapshots: Snapshots,
     /// Problems that were found and handled; the caller should log them.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<RecoveryFinding>,
 }
 
 #[cfg(test)]

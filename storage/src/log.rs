@@ -26,7 +26,7 @@ use crate::fault::Faults;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::internals::{self, Tree};
 use crate::{codec, database, journal};
-pub(crate) use chain::Chain;
+pub(crate) use chain::LogScan;
 
 /// Size at which a memtable is flushed, as counted by fjall: key, value, and about 70 bytes per row. It is small so
 /// that flushes are short and journals can be deleted early.
@@ -61,7 +61,7 @@ const LOG_BASE_KEY: &[u8] = b"base";
 pub(crate) struct Wal {
     /// `None` only if reopening the log has failed.
     open: Arc<RwLock<Option<Keyspaces>>>,
-    folder: PathBuf,
+    dir: PathBuf,
     /// Keeps the data directory locked as long as the log can be written.
     _lock: Arc<DataDirLock>,
 }
@@ -90,7 +90,7 @@ impl Wal {
         let open = Keyspaces::open(dir, has_worker).map_err(|source| StorageError::wal(dir, source))?;
         Ok(Wal {
             open: Arc::new(RwLock::new(Some(open))),
-            folder: dir.to_owned(),
+            dir: dir.to_owned(),
             _lock: lock.clone(),
         })
     }
@@ -100,16 +100,16 @@ impl Wal {
     pub(crate) fn reopen(&self, has_worker: bool, faults: &Faults) -> Result<(), StorageError> {
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
         *open = None;
-        let scan = journal::scan_journals(&self.folder, journal::Database::Wal)?;
+        let scan = journal::scan_journals(&self.dir, journal::DatabaseKind::Wal)?;
         if scan.is_damaged() {
             return Err(StorageError::Poisoned);
         }
         scan.torn
             .iter()
             .try_for_each(|cut| journal::truncate(cut, faults))?;
-        journal::rewrite_newest_journal(&self.folder, faults)?;
-        let opened = Keyspaces::open(&self.folder, has_worker);
-        *open = Some(opened.map_err(|source| StorageError::wal(&self.folder, source))?);
+        journal::rewrite_newest_journal(&self.dir, faults)?;
+        let opened = Keyspaces::open(&self.dir, has_worker);
+        *open = Some(opened.map_err(|source| StorageError::wal(&self.dir, source))?);
         Ok(())
     }
 
@@ -119,7 +119,7 @@ impl Wal {
     ) -> Result<T, StorageError> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         let open = open.as_ref().ok_or(StorageError::Poisoned)?;
-        work(open).map_err(|source| StorageError::wal(&self.folder, source))
+        work(open).map_err(|source| StorageError::wal(&self.dir, source))
     }
 
     pub(crate) fn has_worker(&self) -> bool {
@@ -217,13 +217,13 @@ impl Wal {
     }
 
     /// Reads the entries after `base`, and verifies their checksum chain.
-    pub(crate) fn read_chain(&self, base: LogBase, keep_above: Index) -> Chain {
-        let mut chain = Chain::new(base);
+    pub(crate) fn read_chain(&self, base: LogBase, keep_above: Index) -> LogScan {
+        let mut chain = LogScan::new(base);
         let walked = self.with_keyspaces(|open| {
             for row in open.rows_after_index(base.id.index) {
                 let (key, value) = row.into_inner()?;
                 if let Err(reason) = chain.push(key_index(&key), &Bytes::from(value), keep_above) {
-                    chain.broken = Some(reason);
+                    chain.break_reason = Some(reason);
                     break;
                 }
             }
@@ -241,7 +241,7 @@ impl Wal {
         self.with_keyspaces(|open| {
             let dropped = open.log.drop_tables_below_key(&first.0.to_be_bytes());
             Ok(
-                match dropped.map_err(|source| StorageError::wal(&self.folder, source)) {
+                match dropped.map_err(|source| StorageError::wal(&self.dir, source)) {
                     Err(error) if error.is_disk_full() => database::manifest_in_use(&open.log).map(drop),
                     dropped => dropped,
                 },
@@ -333,10 +333,10 @@ impl LogReader {
     /// at least one entry, and as many as fit into `bytes_max` by [`Entry::size_bytes`].
     ///
     /// # Errors
-    /// [`ReadError::Gone`] if the first entry is compacted or not durable yet; otherwise a corrupt entry or an I/O
+    /// [`ReadError::Compacted`] if the first entry is compacted or not durable yet; otherwise a corrupt entry or an I/O
     /// error.
     pub fn entries(&self, range: Range<Index>, bytes_max: usize) -> Result<Vec<Entry>, ReadError> {
-        let gone = || ReadError::Gone {
+        let gone = || ReadError::Compacted {
             asked: range.start,
             first: self.first_index(),
         };

@@ -36,7 +36,7 @@ const CRC_OFFSET: usize = SLOT_BYTES - 4;
 
 /// The identity, vote and last fsynced log position of this node, as stored in the file `mark`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark {
+pub struct LogCheckpoint {
     /// ID of the cluster; `None` if a joining node does not know it yet.
     pub cluster_id: Option<ClusterId>,
     /// ID of this node.
@@ -84,7 +84,7 @@ pub enum SlotError {
 }
 
 /// Encodes a checkpoint and its sequence number as one slot of the file.
-pub fn encode_slot(sequence: u64, mark: &Mark) -> [u8; SLOT_BYTES] {
+pub fn encode_slot(sequence: u64, mark: &LogCheckpoint) -> [u8; SLOT_BYTES] {
     let mut slot = [0u8; SLOT_BYTES];
     {
         let mut out = &mut slot[..];
@@ -115,7 +115,7 @@ pub fn encode_slot(sequence: u64, mark: &Mark) -> [u8; SLOT_BYTES] {
 ///
 /// # Errors
 /// A [`SlotError`] unless the slot was written completely.
-pub fn decode_slot(bytes: &[u8]) -> Result<(u64, Mark), SlotError> {
+pub fn decode_slot(bytes: &[u8]) -> Result<(u64, LogCheckpoint), SlotError> {
     let Some((slot, _)) = bytes.split_first_chunk::<SLOT_BYTES>() else {
         return Err(SlotError::Short);
     };
@@ -135,7 +135,7 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, Mark), SlotError> {
     let some = |id: u64| (id != 0).then_some(id);
     let some_cluster = |id: u128| (id != 0).then_some(ClusterId(id));
     let cluster_id = some_cluster(fields.u128());
-    let mark = Mark {
+    let mark = LogCheckpoint {
         cluster_id,
         node_id: NodeId(fields.u64()),
         incarnation: Incarnation(fields.u64()),
@@ -164,7 +164,7 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, Mark), SlotError> {
 
 /// Result of reading the two slots of the log checkpoint file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Slots {
+pub enum CheckpointSlots {
     /// The file does not exist.
     Missing,
     /// Neither slot is readable.
@@ -172,7 +172,7 @@ pub enum Slots {
     /// At least one slot is readable.
     Read {
         /// The contents of the newer readable slot.
-        mark: Mark,
+        mark: LogCheckpoint,
         /// Sequence number of the slot.
         sequence: u64,
         /// Whether the other slot is unreadable, because a write was interrupted or the data is corrupt.
@@ -180,24 +180,24 @@ pub enum Slots {
     },
 }
 
-impl Slots {
+impl CheckpointSlots {
     /// Reads the log checkpoint file without changing it.
     ///
     /// # Errors
     /// The file exists but cannot be read.
-    pub fn read(path: &Path) -> Result<Slots, StorageError> {
+    pub fn read(path: &Path) -> Result<CheckpointSlots, StorageError> {
         let bytes = match std::fs::read(path) {
             Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Slots::Missing),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(CheckpointSlots::Missing),
             Err(error) => return Err(StorageError::file("cannot read", path, error)),
         };
-        Ok(Slots::parse(&bytes))
+        Ok(CheckpointSlots::parse(&bytes))
     }
 
     /// Parses both slots from the contents of the file.
-    pub fn parse(bytes: &[u8]) -> Slots {
+    pub fn parse(bytes: &[u8]) -> CheckpointSlots {
         let slot = |n: usize| decode_slot(bytes.get(n * SLOT_STRIDE as usize..).unwrap_or_default());
-        let read = |(sequence, mark), one_bad| Slots::Read {
+        let read = |(sequence, mark), one_bad| CheckpointSlots::Read {
             mark,
             sequence,
             one_bad,
@@ -205,27 +205,27 @@ impl Slots {
         match (slot(0), slot(1)) {
             (Ok(a), Ok(b)) => read(if a.0 >= b.0 { a } else { b }, false),
             (Ok(only), Err(_)) | (Err(_), Ok(only)) => read(only, true),
-            (Err(_), Err(_)) => Slots::Lost,
+            (Err(_), Err(_)) => CheckpointSlots::Lost,
         }
     }
 }
 
 /// The open file `mark`, which records the node's identity, vote and last fsynced log position.
 #[derive(Debug)]
-pub(crate) struct MarkFile {
+pub(crate) struct CheckpointFile {
     file: File,
     path: PathBuf,
     /// Sequence number of the newest slot.
     sequence: u64,
-    mark: Mark,
+    mark: LogCheckpoint,
     /// Number of synced writes since the file was opened.
     writes: u64,
     faults: Faults,
 }
 
-impl MarkFile {
+impl CheckpointFile {
     /// Creates the log checkpoint file with both slots, and syncs it and its directory.
-    pub(crate) fn create(path: &Path, mark: Mark, faults: &Faults) -> Result<MarkFile, StorageError> {
+    pub(crate) fn create(path: &Path, mark: LogCheckpoint, faults: &Faults) -> Result<CheckpointFile, StorageError> {
         let error = |source| StorageError::file("cannot create", path, source);
         let file = OpenOptions::new()
             .read(true)
@@ -235,7 +235,7 @@ impl MarkFile {
             .open(path);
         let file = file.map_err(error)?;
         file.set_len(2 * SLOT_STRIDE).map_err(error)?;
-        let mut this = MarkFile {
+        let mut this = CheckpointFile {
             file,
             path: path.to_owned(),
             sequence: 0,
@@ -251,16 +251,16 @@ impl MarkFile {
         Ok(this)
     }
 
-    /// Opens a file in which [`Slots::read`] has found a readable slot.
+    /// Opens a file in which [`CheckpointSlots::read`] has found a readable slot.
     pub(crate) fn open(
         path: &Path,
-        mark: Mark,
+        mark: LogCheckpoint,
         sequence: u64,
         faults: &Faults,
-    ) -> Result<MarkFile, StorageError> {
+    ) -> Result<CheckpointFile, StorageError> {
         let file = OpenOptions::new().read(true).write(true).open(path);
         let file = file.map_err(|source| StorageError::file("cannot open", path, source))?;
-        Ok(MarkFile {
+        Ok(CheckpointFile {
             file,
             path: path.to_owned(),
             sequence,
@@ -271,7 +271,7 @@ impl MarkFile {
     }
 
     /// Returns the most recently written checkpoint.
-    pub(crate) fn mark(&self) -> &Mark {
+    pub(crate) fn checkpoint(&self) -> &LogCheckpoint {
         &self.mark
     }
 
@@ -281,7 +281,7 @@ impl MarkFile {
     }
 
     /// Overwrites the older slot and syncs it. After an error the file must not be used any more.
-    pub(crate) fn write(&mut self, mark: Mark) -> Result<(), StorageError> {
+    pub(crate) fn write(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
         let sequence = self.sequence + 1;
         let slot = encode_slot(sequence, &mark);
         let error = |source| StorageError::file("cannot write", &self.path, source);
@@ -299,7 +299,7 @@ impl MarkFile {
 
     /// Writes and syncs one slot after the other. Used to record possible data loss, which must not be forgotten if one
     /// slot is corrupted later, and to repair an unreadable slot.
-    pub(crate) fn write_both_slots(&mut self, mark: Mark) -> Result<(), StorageError> {
+    pub(crate) fn write_both_slots(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
         self.write(mark)?;
         self.write(mark)
     }

@@ -37,7 +37,7 @@ const ROW_OVERHEAD_BYTES: usize = 32;
 /// A merge that is blocked because there is not enough disk space.
 #[derive(Clone, Copy)]
 pub(crate) struct BlockedMerge {
-    pub(crate) no_room: InsufficientSpace,
+    pub(crate) shortage: InsufficientSpace,
     /// Whether flushing the buffered deletions would shrink the merge enough to fit on the disk.
     pub(crate) removals_help: bool,
 }
@@ -62,19 +62,19 @@ struct FullMergeEstimate {
 
 impl Store {
     /// Main loop of the merge thread.
-    pub(crate) fn merge_runs(&self) -> Result<(), StorageError> {
+    pub(crate) fn run_merge_loop(&self) -> Result<(), StorageError> {
         let (mut counted, mut is_open) = (None, true);
         while is_open {
             is_open = self.await_merge_work(MERGE_POLL_INTERVAL);
-            if !is_open && (!self.must_merge_large_rows() || self.check().is_err()) {
+            if !is_open && (!self.must_merge_large_rows() || self.check_not_failed().is_err()) {
                 break;
             }
             self.remove_unfinished_tables()?;
             let (started, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_MERGE_BYTES);
             let stuck = match self.run_due_merges(&mut counted) {
                 Ok(stuck) => stuck,
-                Err(StorageError::NoRoom(no_room)) => Some(BlockedMerge {
-                    no_room,
+                Err(StorageError::InsufficientSpace(shortage)) => Some(BlockedMerge {
+                    shortage,
                     removals_help: false,
                 }),
                 Err(_) if !self.verifier.verify_now().state.is_empty() => None,
@@ -86,13 +86,13 @@ impl Store {
                 .map_err(|source| self.convert_error(source))?;
             self.report_next_merge_cost();
             let was_stuck = self.set_blocked_merge(stuck);
-            if let Some(BlockedMerge { no_room, .. }) = stuck.filter(|_| !was_stuck) {
+            if let Some(BlockedMerge { shortage, .. }) = stuck.filter(|_| !was_stuck) {
                 tracing::warn!(
-                    folder = %self.folder.display(),
-                    "cannot compact the state tables, so deleting configs does not free disk space: {no_room}"
+                    folder = %self.dir.display(),
+                    "cannot compact the state tables, so deleting configs does not free disk space: {shortage}"
                 );
             }
-            if stuck.is_some() || (self.room.is_low_on_space() && is_little) {
+            if stuck.is_some() || (self.disk_budget.is_low_on_space() && is_little) {
                 self.pause(started.elapsed() * MERGE_PAUSE_FACTOR);
             }
         }
@@ -106,25 +106,25 @@ impl Store {
         if self.verifier.is_state_damaged() {
             return Ok(None);
         }
-        if self.room.is_low_on_space() {
+        if self.disk_budget.is_low_on_space() {
             return self.merge_to_free_space(counted);
         }
         let levels = self.tree.levels();
         let garbage = self.is_idle().then(|| self.garbage_bytes.load(Relaxed));
-        let ample_bytes = levels.merge_output_bytes_max(levels.regular_plan()) + MERGE_HEADROOM_BYTES;
+        let ample_bytes = levels.merge_output_bytes_max(levels.default_merge_plan()) + MERGE_HEADROOM_BYTES;
         let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
-            || self.room.check_space_for_merge(ample_bytes).is_err();
+            || self.disk_budget.check_space_for_merge(ample_bytes).is_err();
         let due = match self.must_merge_large_rows() {
             true => Some(MergePlan::All),
-            false => levels.plan(garbage, is_tight, SystemTime::now()),
+            false => levels.plan_merge(garbage, is_tight, SystemTime::now()),
         };
         // Disk space is only reserved for the regular merge, so a full merge of a large state may not fit.
         let fitting = due.filter(|plan| {
-            self.room
+            self.disk_budget
                 .check_space_for_merge(levels.merge_output_bytes_max(*plan))
                 .is_ok()
         });
-        match fitting.or_else(|| levels.plan(None, is_tight, SystemTime::now())) {
+        match fitting.or_else(|| levels.plan_merge(None, is_tight, SystemTime::now())) {
             Some(MergePlan::All) => self.merge(MergePlan::All, levels.total_bytes())?,
             Some(MergePlan::Leveled) => self.merge_levels()?,
             None => {}
@@ -137,7 +137,7 @@ impl Store {
     fn must_merge_large_rows(&self) -> bool {
         let largest_bytes = self.largest_rows_bytes.load(Relaxed);
         let is_due = self.tree.levels().has_large_rows(largest_bytes);
-        is_due && !self.room.is_low_on_space() && (self.is_idle() || self.is_closing())
+        is_due && !self.disk_budget.is_low_on_space() && (self.is_idle() || self.is_closing())
     }
 
     /// Runs fjall's leveled strategy until it has nothing left to merge.
@@ -160,22 +160,22 @@ impl Store {
         &self,
         counted: &mut Option<FullMergeEstimate>,
     ) -> Result<Option<BlockedMerge>, StorageError> {
-        let (index, levels) = (self.stored_index(), self.tree.levels());
+        let (index, levels) = (self.flushed_index(), self.tree.levels());
         let mut cost_bytes = levels.total_bytes();
-        if cost_bytes > 0 && self.room.check_space_for_merge(cost_bytes).is_err() {
+        if cost_bytes > 0 && self.disk_budget.check_space_for_merge(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case far less is written.
             let FullMergeEstimate {
                 stored_bytes, live, ..
-            } = *counted.insert(self.count_rows(*counted)?);
+            } = *counted.insert(self.estimate_full_merge(*counted)?);
             cost_bytes = stored_bytes;
-            if let Err(no_room) = self.room.check_space_for_merge(cost_bytes) {
+            if let Err(shortage) = self.disk_budget.check_space_for_merge(cost_bytes) {
                 self.set_live_rows_size(live);
-                let removals_help = self.room.check_space_for_merge(live.bytes).is_ok();
+                let removals_help = self.disk_budget.check_space_for_merge(live.bytes).is_ok();
                 if removals_help {
                     self.seal_buffer_if_large_enough(1)?;
                 }
                 return Ok(Some(BlockedMerge {
-                    no_room,
+                    shortage,
                     removals_help,
                 }));
             }
@@ -189,7 +189,7 @@ impl Store {
     }
 
     fn merge(&self, plan: MergePlan, cost_bytes: u64) -> Result<(), StorageError> {
-        self.room.check_space_for_merge(cost_bytes)?;
+        self.disk_budget.check_space_for_merge(cost_bytes)?;
         self.set_blocked_merge(None);
         let counters = [&self.garbage_bytes, &self.largest_rows_bytes].map(|it| (it, it.load(Relaxed)));
         let merge = || match plan {
@@ -199,7 +199,7 @@ impl Store {
         let tables = self.tree.keyspace.path().join("tables");
         self.write_tables(cost_bytes, || {
             let merged = self
-                .room
+                .disk_budget
                 .track_merge(cost_bytes, || sync_new_tables(&tables, merge));
             merged.map_err(|source| self.convert_error(source))
         })?;
@@ -213,7 +213,7 @@ impl Store {
 
     /// Estimates the output size of a full merge by scanning all rows. Reuses the last estimate if nothing
     /// has changed.
-    fn count_rows(&self, last: Option<FullMergeEstimate>) -> Result<FullMergeEstimate, StorageError> {
+    fn estimate_full_merge(&self, last: Option<FullMergeEstimate>) -> Result<FullMergeEstimate, StorageError> {
         let manifest = self.tree.manifest_number();
         let (gathered, snapshot) = self.view();
         let index = gathered.applied.id.index;
@@ -240,7 +240,7 @@ impl Store {
     /// Reports the maximum output size of the next merge to the disk space check.
     pub(crate) fn report_next_merge_cost(&self) {
         let levels = self.tree.levels();
-        self.room
-            .set_next_merge_cost(levels.merge_output_bytes_max(levels.regular_plan()));
+        self.disk_budget
+            .set_next_merge_cost(levels.merge_output_bytes_max(levels.default_merge_plan()));
     }
 }

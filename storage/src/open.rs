@@ -31,11 +31,11 @@ use crate::data_dir::DataDir;
 use crate::database::{self, DatabaseScan, Manifest};
 use crate::dir::{self, FORMAT_VERSION, Format, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::finding::Finding;
+use crate::finding::RecoveryFinding;
 use crate::hard_state::HardStateRecord;
-use crate::journal::Database;
+use crate::journal::DatabaseKind;
 use crate::log::{LogReader, WalChange};
-use crate::mark::{Mark, MarkFile, Slots};
+use crate::mark::{LogCheckpoint, CheckpointFile, CheckpointSlots};
 use crate::membership::{self, Memberships};
 use crate::metrics::WriterMetrics;
 use crate::snapshot::Snapshots;
@@ -43,7 +43,7 @@ use crate::space::{DiskBudget, SpaceMonitor, statvfs};
 use crate::table::Tables;
 use crate::writer::{LogWriter, WriterState};
 use crate::{OpenedStorage, Options};
-use log::Log;
+use log::RecoveredLog;
 
 /// Upper estimate of the bytes that a startup without repairs writes.
 const STARTUP_WRITE_BYTES: u64 = 64 << 10;
@@ -60,8 +60,8 @@ pub(crate) enum OpenMode {
 pub(crate) fn open(dir: DataDir, options: Options, mode: OpenMode) -> Result<OpenedStorage, OpenError> {
     log::finish_rewrite(&dir.paths)?;
     let (log_survey, state_survey) = (
-        scan_database(&dir.paths, Database::Wal)?,
-        scan_database(&dir.paths, Database::State)?,
+        scan_database(&dir.paths, DatabaseKind::Wal)?,
+        scan_database(&dir.paths, DatabaseKind::State)?,
     );
     let mut opening = OpenContext::begin(dir, &options, mode)?;
     let mut log = opening.open_log(log_survey)?;
@@ -78,7 +78,7 @@ pub(crate) fn open(dir: DataDir, options: Options, mode: OpenMode) -> Result<Ope
 }
 
 /// Detects corruption that would prevent a database from being opened, and checks the permissions of its files.
-fn scan_database(paths: &Paths, database: Database) -> Result<DatabaseScan, StorageError> {
+fn scan_database(paths: &Paths, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
     database::check_writable(&paths.root)?;
     let survey = DatabaseScan::with_quick_checks(&paths.database_dir(database), database)?;
     survey.check_permissions()?;
@@ -87,11 +87,11 @@ fn scan_database(paths: &Paths, database: Database) -> Result<DatabaseScan, Stor
 
 /// State while a data directory is being opened.
 struct OpenContext {
-    folder: DataDir,
+    data_dir: DataDir,
     mode: OpenMode,
-    mark_file: MarkFile,
+    mark_file: CheckpointFile,
     /// The identity, vote and fsync position found in the directory.
-    mark: Mark,
+    mark: LogCheckpoint,
     boot: Boot,
     suspicion: Option<Boot>,
     /// The evidence of data loss, if it was found during this startup.
@@ -101,9 +101,9 @@ struct OpenContext {
     one_slot_bad: bool,
     repairs_state: bool,
     snapshots: Snapshots,
-    room: Arc<DiskBudget>,
+    disk_budget: Arc<DiskBudget>,
     ballast: Ballast,
-    findings: Vec<Finding>,
+    findings: Vec<RecoveryFinding>,
 }
 
 impl OpenContext {
@@ -120,26 +120,26 @@ impl OpenContext {
         }
         let memberships = membership::load(&folder.paths.members_file())?.unwrap_or_default();
         let mut findings = Vec::new();
-        let (mark, mark_file, one_slot_bad) = load_mark_file(&folder, mode, &memberships, &mut findings)?;
+        let (mark, mark_file, one_slot_bad) = load_checkpoint_file(&folder, mode, &memberships, &mut findings)?;
         if folder.format.is_none() {
-            findings.push(Finding::FormatRestored);
+            findings.push(RecoveryFinding::FormatRestored);
         }
         if one_slot_bad {
-            findings.push(Finding::MarkSlot);
+            findings.push(RecoveryFinding::MarkSlot);
         }
         let probe = options.space_probe.clone();
         let probe = probe.unwrap_or_else(|| statvfs(&folder.paths.root));
-        let room = Arc::new(DiskBudget::new(probe, options.reserve_bytes));
+        let disk_budget = Arc::new(DiskBudget::new(probe, options.reserve_bytes));
         let mut ballast = Ballast::open(folder.paths.ballast());
-        ballast.release_for_write(room.free_bytes(), STARTUP_WRITE_BYTES);
-        let (snapshots, damaged) = Snapshots::open(&folder.paths.snapshots(), &room, &folder.faults)?;
+        ballast.release_for_write(disk_budget.free_bytes(), STARTUP_WRITE_BYTES);
+        let (snapshots, damaged) = Snapshots::open(&folder.paths.snapshots(), &disk_budget, &folder.faults)?;
         for path in damaged {
             dir::move_to_quarantine(&folder.paths, &path)?;
-            findings.push(Finding::SnapshotDamaged(path));
+            findings.push(RecoveryFinding::SnapshotDamaged(path));
         }
         Ok(OpenContext {
             memberships,
-            folder,
+            data_dir: folder,
             mode,
             mark_file,
             boot: Boot(mark.boot.0 + 1),
@@ -149,7 +149,7 @@ impl OpenContext {
             one_slot_bad,
             repairs_state: options.repairs_state,
             snapshots,
-            room,
+            disk_budget,
             ballast,
             findings,
         })
@@ -166,14 +166,14 @@ impl OpenContext {
         // After any other kind of data loss, they may not.
         self.mark.is_old_copy &= self.suspicion.is_some();
         self.suspicion = Some(since);
-        self.findings.push(Finding::Suspect {
+        self.findings.push(RecoveryFinding::Suspect {
             since,
             reason: reason.clone(),
         });
         self.reason.get_or_insert(reason);
         self.fail_if_only_voter()?;
-        if self.mark_file.mark().suspicion != self.suspicion {
-            let mark = Mark {
+        if self.mark_file.checkpoint().suspicion != self.suspicion {
+            let mark = LogCheckpoint {
                 boot: self.boot,
                 suspicion: self.suspicion,
                 ..self.mark
@@ -198,8 +198,8 @@ impl OpenContext {
                 "data loss was detected at start count {since} of this node and has not been accepted yet"
             )
         });
-        Err(OpenError::LoneSuspect {
-            folder: self.folder.paths.root.clone(),
+        Err(OpenError::SingleNodeSuspect {
+            folder: self.data_dir.paths.root.clone(),
             reason,
             since,
         })
@@ -210,7 +210,7 @@ impl OpenContext {
     fn fail_if_corrupt_only_voter(&self, reason: &str) -> Result<(), OpenError> {
         if self.mode == OpenMode::Normal && membership::is_only_voter(&self.memberships, self.mark.node_id) {
             let reason = reason.to_owned();
-            return Err(OpenError::LoneDamaged { reason });
+            return Err(OpenError::SingleNodeCorrupt { reason });
         }
         Ok(())
     }
@@ -220,22 +220,22 @@ impl OpenContext {
     fn restore_manifests(
         &mut self,
         found: DatabaseScan,
-        database: Database,
+        database: DatabaseKind,
     ) -> Result<DatabaseScan, StorageError> {
         if self.mode == OpenMode::Normal || found.without_manifest.is_empty() {
             return Ok(found);
         }
         for keyspace in &found.without_manifest {
             if Manifest::restore_current_file(keyspace)? {
-                self.findings.push(Finding::Rewritten(keyspace.join("current")));
+                self.findings.push(RecoveryFinding::Rewritten(keyspace.join("current")));
             }
         }
-        scan_database(&self.folder.paths, database)
+        scan_database(&self.data_dir.paths, database)
     }
 
     /// Rewrites the end of the log, the term and the vote as one synced batch (steps 5 and 6 in the module
     /// documentation).
-    fn rewrite_log_tail(&mut self, mut log: Log) -> Result<(Log, HardState), OpenError> {
+    fn rewrite_log_tail(&mut self, mut log: RecoveredLog) -> Result<(RecoveredLog, HardState), OpenError> {
         let last = log.last().id.index;
         let hard_state = self.merge_votes(&log)?;
         let hard_state = HardState {
@@ -260,7 +260,7 @@ impl OpenContext {
         let removed = log.wal.indices_after_index(last)?;
         if !removed.is_empty() {
             let count = removed.len();
-            self.findings.push(Finding::EntriesRemoved { after: last, count });
+            self.findings.push(RecoveryFinding::EntriesRemoved { after: last, count });
             // After corruption, these entries may be the only copy of acknowledged writes.
             if let Some(reason) = self.reason.clone() {
                 return Ok((self.rewrite_log(log, &change, reason)?, hard_state));
@@ -270,8 +270,8 @@ impl OpenContext {
         let above = std::mem::take(&mut log.chain.above);
         // Without free space, omit the entries and rely on the earlier in-place rewrite of the journal.
         let has_room = self
-            .room
-            .check_space_for_run(above.iter().map(|it| it.size_bytes() as u64).sum())
+            .disk_budget
+            .check_space_for_flush(above.iter().map(|it| it.size_bytes() as u64).sum())
             .is_ok();
         if !log.restart && has_room {
             change.entries = above;
@@ -282,7 +282,7 @@ impl OpenContext {
 
     /// Combines the two copies of term and vote, in the log and in the file `mark`: the higher term wins, and within
     /// the same term an existing vote wins.
-    fn merge_votes(&self, log: &Log) -> Result<HardState, OpenError> {
+    fn merge_votes(&self, log: &RecoveredLog) -> Result<HardState, OpenError> {
         let (found, mark) = (log.hard.hard_state, self.mark);
         let (term, vote) = match found.term.cmp(&mark.term) {
             std::cmp::Ordering::Greater => (found.term, found.vote),
@@ -292,8 +292,8 @@ impl OpenContext {
                     && in_log != in_mark
                     && self.mode == OpenMode::Normal
                 {
-                    let folder = self.folder.paths.root.clone();
-                    return Err(OpenError::TwoVotes {
+                    let folder = self.data_dir.paths.root.clone();
+                    return Err(OpenError::ConflictingVotes {
                         folder,
                         term: mark.term,
                         log: in_log,
@@ -318,7 +318,7 @@ impl OpenContext {
     }
 
     /// Records the new boot number and starts all storage components (step 7 in the module documentation).
-    fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<OpenedStorage, OpenError> {
+    fn finish(mut self, log: RecoveredLog, tables: Tables, hard_state: HardState) -> Result<OpenedStorage, OpenError> {
         let memberships = self.store_memberships(&log)?;
         let last = log.last();
         let snapshot = if log.restart {
@@ -326,7 +326,7 @@ impl OpenContext {
         } else {
             self.mark.snapshot
         };
-        let mark = Mark {
+        let mark = LogCheckpoint {
             boot: self.boot,
             suspicion: self.suspicion,
             term: hard_state.term,
@@ -337,8 +337,8 @@ impl OpenContext {
         };
         self.mark_file.write_both_slots(mark)?;
         let cluster_id = self.restore_format_file()?;
-        let paths = &self.folder.paths;
-        let is_moved = |it: &Finding| matches!(it, Finding::StateMoved { .. } | Finding::LogMoved { .. });
+        let paths = &self.data_dir.paths;
+        let is_moved = |it: &RecoveryFinding| matches!(it, RecoveryFinding::StateMoved { .. } | RecoveryFinding::LogMoved { .. });
         database::dispose_of_orphans(
             paths,
             self.reason.is_none() && !self.findings.iter().any(is_moved),
@@ -357,13 +357,13 @@ impl OpenContext {
                 first: first.clone(),
                 snapshots: self.snapshots.clone(),
                 tables: tables.clone(),
-                space: SpaceMonitor::new(self.room.clone()),
-                room: self.room.clone(),
+                space: SpaceMonitor::new(self.disk_budget.clone()),
+                disk_budget: self.disk_budget.clone(),
                 ballast: self.ballast,
-                lock: self.folder.lock.clone(),
+                lock: self.data_dir.lock.clone(),
                 members_path: paths.members_file(),
                 metrics: Arc::new(WriterMetrics::new()),
-                faults: self.folder.faults.clone(),
+                faults: self.data_dir.faults.clone(),
             },
         };
         Ok(OpenedStorage {
@@ -386,7 +386,7 @@ impl OpenContext {
     /// The initial state for the Raft core.
     fn recovered_state(
         &self,
-        log: &Log,
+        log: &RecoveredLog,
         tables: &Tables,
         hard_state: HardState,
         memberships: &Memberships,
@@ -417,44 +417,44 @@ impl OpenContext {
     }
 
     /// Writes the memberships of the final log to the file `members`, and returns them.
-    fn store_memberships(&self, log: &Log) -> Result<Memberships, OpenError> {
+    fn store_memberships(&self, log: &RecoveredLog) -> Result<Memberships, OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         if !log.restart {
             memberships.extend(log.chain.memberships.iter().cloned());
         }
         if memberships.is_empty() && self.reason.is_some() && log.base.base.id.index.0 > 0 {
             return Err(OpenError::NoMembership {
-                folder: self.folder.paths.root.clone(),
+                folder: self.data_dir.paths.root.clone(),
             });
         }
-        let members = self.folder.paths.members_file();
+        let members = self.data_dir.paths.members_file();
         // Do not rewrite an unchanged file, so that startup needs no space on a full disk.
         if membership::load(&members)?.as_ref() != Some(&memberships) {
-            membership::store(&members, &memberships, &self.folder.faults)?;
+            membership::store(&members, &memberships, &self.data_dir.faults)?;
         }
         Ok(memberships)
     }
 
     /// Writes the FORMAT file if it is missing or corrupt. Returns the cluster ID of this directory.
     fn restore_format_file(&self) -> Result<crate::ClusterId, OpenError> {
-        if let Some(format) = self.folder.format {
+        if let Some(format) = self.data_dir.format {
             return Ok(self.mark.cluster_id.unwrap_or(format.cluster_id));
         }
         let Some(cluster_id) = self.mark.cluster_id else {
             return Err(OpenError::FormatDamaged {
-                path: self.folder.paths.format(),
+                path: self.data_dir.paths.format_file(),
                 reason: "the FORMAT file is missing, and the log checkpoint file (`mark`) has no cluster ID",
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
-        dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.format())?;
+        dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.format_file())?;
         Format {
             version: FORMAT_VERSION,
             cluster_id,
             node_id,
             incarnation,
         }
-        .store(&self.folder.paths, &self.folder.faults)?;
+        .store(&self.data_dir.paths, &self.data_dir.faults)?;
         Ok(cluster_id)
     }
 }
@@ -462,20 +462,20 @@ impl OpenContext {
 /// Loads and opens the file `mark`, which records the last fsynced log position. If it is unreadable, the node cannot
 /// know whether its log has lost its tail. The file is then recreated with the identity from the FORMAT file, and the
 /// node becomes suspect (possible data loss). For the only voter, this requires the operator's confirmation.
-fn load_mark_file(
+fn load_checkpoint_file(
     dir: &DataDir,
     mode: OpenMode,
     memberships: &Memberships,
-    findings: &mut Vec<Finding>,
-) -> Result<(Mark, MarkFile, bool), OpenError> {
+    findings: &mut Vec<RecoveryFinding>,
+) -> Result<(LogCheckpoint, CheckpointFile, bool), OpenError> {
     let path = dir.paths.mark_file();
-    if let Slots::Read {
+    if let CheckpointSlots::Read {
         mark,
         sequence,
         one_bad,
     } = dir.slots
     {
-        let file = MarkFile::open(&path, mark, sequence, &dir.faults)?;
+        let file = CheckpointFile::open(&path, mark, sequence, &dir.faults)?;
         return Ok((mark, file, one_bad));
     }
     let lost = || OpenError::MarkLost {
@@ -488,17 +488,17 @@ fn load_mark_file(
     let boot = unused_boot_number(dir)?;
     let since = Boot(boot.0 + 1);
     let reason = "the log checkpoint file (`mark`) is missing or corrupt".to_owned();
-    findings.push(Finding::Suspect { since, reason });
-    let mark = Mark {
+    findings.push(RecoveryFinding::Suspect { since, reason });
+    let mark = LogCheckpoint {
         cluster_id: Some(format.cluster_id),
         node_id: format.node_id,
         incarnation: format.incarnation,
         boot,
         suspicion: Some(since),
-        ..Mark::default()
+        ..LogCheckpoint::default()
     };
     dir::move_to_quarantine(&dir.paths, &path)?;
-    let file = MarkFile::create(&path, mark, &dir.faults)?;
+    let file = CheckpointFile::create(&path, mark, &dir.faults)?;
     Ok((mark, file, false))
 }
 
@@ -507,7 +507,7 @@ fn load_mark_file(
 /// as no node restarts once per second for long. It is taken from the modification time of the lock file, which was
 /// just written.
 fn unused_boot_number(dir: &DataDir) -> Result<Boot, OpenError> {
-    let lock = dir.paths.lock();
+    let lock = dir.paths.lock_file();
     let written = std::fs::metadata(&lock).and_then(|metadata| metadata.modified());
     let written = written.map_err(|source| OpenError::io("cannot read", lock, source))?;
     let since_1970 = written.duration_since(std::time::UNIX_EPOCH);

@@ -28,5 +28,5 @@ pub enum FileLimit {
     /// The per-process limit.
     Process,
     /// The system-wide limit.
-    Machine,
+    System,
 }

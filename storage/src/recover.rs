@@ -17,9 +17,9 @@ use crate::dir::{self, FORMAT_VERSION, Format};
 use crate::error::OpenError;
 use crate::hard_state::HardStateRecord;
 use crate::log::{WalChange, entry_position};
-use crate::mark::{Mark, Slots};
+use crate::mark::{LogCheckpoint, CheckpointSlots};
 use crate::open::{self, OpenMode};
-use crate::{ClusterId, Finding, OpenedStorage, Options, Paths, StateLayout, membership};
+use crate::{ClusterId, RecoveryFinding, OpenedStorage, Options, Paths, StateLayout, membership};
 pub use inspect::{Inspection, inspect};
 pub(crate) use quarantine::record_last_entry;
 pub use quarantine::{QuarantinedLog, append_log, quarantined_logs};
@@ -32,7 +32,7 @@ pub use unquarantine::{UnquarantineReport, unquarantine};
 /// An OS error, which says nothing about the integrity of the data.
 pub fn is_data_intact(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, OpenError> {
     let opened = DataDir::open(dir).and_then(|directory| match directory.stage()? {
-        crate::InitStage::Formed => directory.start(options(layout)).map(Some),
+        crate::InitStage::Formed => directory.start(recovery_options(layout)).map(Some),
         _ => Ok(None),
     });
     match opened {
@@ -53,7 +53,7 @@ fn has_unrepairable_corruption(opened: &OpenedStorage) -> bool {
 #[derive(Clone, Debug)]
 pub struct RecoveryReport {
     /// Problems that were found, and how they were handled.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<RecoveryFinding>,
     /// Last entry of the log after the repair.
     pub last: EntryId,
     /// Last entry that was recorded as fsynced before the repair; `None` if that record was lost.
@@ -68,7 +68,7 @@ pub struct RecoveryReport {
 /// node of a cluster, or for a member of a cluster in which too many nodes may have lost data.
 ///
 /// If the only voter has a corrupt state table, the readable rows become a new state. Only rows of
-/// [`StateLayout::dispensable`] tables may be discarded.
+/// [`StateLayout::discardable`] tables may be discarded.
 ///
 /// # Errors
 /// The directory is in use or belongs to a newer version, or rows of a non-dispensable table are unreadable.
@@ -80,16 +80,16 @@ pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recover
     let (mut opened, synced_before) = repair(dir, layout)?;
     if has_unrepairable_corruption(&opened) {
         let mut findings = std::mem::take(&mut opened.findings);
-        findings.extend(salvage::create_snapshot(&opened, layout.dispensable)?);
+        findings.extend(salvage::create_snapshot(&opened, layout.discardable)?);
         drop(opened);
         let options = Options {
             repairs_state: true,
-            ..options(layout)
+            ..recovery_options(layout)
         };
         opened = open::open(DataDir::open(dir)?, options, OpenMode::AcceptLoss)?;
         opened.findings.splice(..0, findings);
     }
-    Ok(report(&opened, synced_before))
+    Ok(build_report(&opened, synced_before))
 }
 
 /// Quarantines data whose owner is unknown because both files that identify the node (`FORMAT` and `mark`) are missing.
@@ -104,19 +104,19 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
         "neither the FORMAT file nor the log checkpoint file (`mark`) identifies the node".to_owned();
     let mut findings = Vec::new();
     if let Some(moved) = dir::move_to_quarantine(paths, &paths.wal())? {
-        findings.push(Finding::LogMoved {
+        findings.push(RecoveryFinding::LogMoved {
             reason: reason.clone(),
             moved,
         });
     }
     for path in [
-        paths.state(),
+        paths.state_dir(),
         paths.snapshots(),
         paths.members_file(),
         paths.mark_file(),
     ] {
         if let Some(moved) = dir::move_to_quarantine(paths, &path)? {
-            findings.push(Finding::StateMoved {
+            findings.push(RecoveryFinding::StateMoved {
                 reason: reason.clone(),
                 moved,
             });
@@ -176,7 +176,7 @@ pub fn force_single_node(
     };
     // Use a new term, in which no leader of the old cluster can have written an entry.
     let term = opened.recovered.hard_state.term.next();
-    let entry = Entry::seal(
+    let entry = Entry::with_checksum(
         EntryId {
             term,
             index: opened.recovered.last.index.next(),
@@ -186,7 +186,7 @@ pub fn force_single_node(
         opened.recovered.last_checksum,
     );
     opened.recovered.last = entry.id;
-    let report = report(&opened, synced_before);
+    let report = build_report(&opened, synced_before);
     write_single_node_cluster(&paths, opened, entry, configuration, cluster_id)?;
     Ok(report)
 }
@@ -211,8 +211,8 @@ fn write_single_node_cluster(
         commit: state.hard.commit,
     };
     let synced = entry_position(&entry);
-    let mark = *state.mark.mark();
-    let mark = Mark {
+    let mark = *state.mark.checkpoint();
+    let mark = LogCheckpoint {
         cluster_id: Some(cluster_id),
         former_cluster_id: mark.cluster_id,
         ..mark
@@ -228,7 +228,7 @@ fn write_single_node_cluster(
         ..WalChange::default()
     })?;
     membership::store(&paths.members_file(), &state.memberships, &state.faults)?;
-    state.mark.write_both_slots(Mark {
+    state.mark.write_both_slots(LogCheckpoint {
         term,
         vote: None,
         synced,
@@ -245,7 +245,7 @@ fn write_single_node_cluster(
     Ok(())
 }
 
-fn options(layout: StateLayout) -> Options {
+fn recovery_options(layout: StateLayout) -> Options {
     Options {
         layout,
         ..Options::default()
@@ -255,16 +255,16 @@ fn options(layout: StateLayout) -> Options {
 fn repair(dir: impl AsRef<Path>, layout: StateLayout) -> Result<(OpenedStorage, Option<Index>), OpenError> {
     let directory = DataDir::open(dir)?;
     let synced_before = match directory.slots {
-        Slots::Read { mark, .. } => Some(mark.synced.id.index),
-        Slots::Missing | Slots::Lost => None,
+        CheckpointSlots::Read { mark, .. } => Some(mark.synced.id.index),
+        CheckpointSlots::Missing | CheckpointSlots::Lost => None,
     };
     Ok((
-        open::open(directory, options(layout), OpenMode::AcceptLoss)?,
+        open::open(directory, recovery_options(layout), OpenMode::AcceptLoss)?,
         synced_before,
     ))
 }
 
-fn report(opened: &OpenedStorage, synced_before: Option<Index>) -> RecoveryReport {
+fn build_report(opened: &OpenedStorage, synced_before: Option<Index>) -> RecoveryReport {
     RecoveryReport {
         findings: opened.findings.clone(),
         last: opened.recovered.last,
@@ -294,7 +294,7 @@ impl fmt::Display for RecoveryReport {
         if self
             .findings
             .iter()
-            .any(|finding| matches!(finding, Finding::Suspect { .. }))
+            .any(|finding| matches!(finding, RecoveryFinding::Suspect { .. }))
         {
             write!(f, "\nchanges that were acknowledged after that entry may be lost")?;
         }

@@ -15,15 +15,15 @@ static SHARED_SEED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64
 
 /// Builds hashers with a secret seed. Each map has a different seed.
 #[derive(Clone)]
-pub struct SecretHash(SeedableRandomState);
+pub struct SecretHashBuilder(SeedableRandomState);
 
-impl Default for SecretHash {
-    fn default() -> SecretHash {
-        SecretHash(SeedableRandomState::with_seed(random_seed(), &SHARED_SEED))
+impl Default for SecretHashBuilder {
+    fn default() -> SecretHashBuilder {
+        SecretHashBuilder(SeedableRandomState::with_seed(random_seed(), &SHARED_SEED))
     }
 }
 
-impl BuildHasher for SecretHash {
+impl BuildHasher for SecretHashBuilder {
     type Hasher = FoldHasher<'static>;
 
     fn build_hasher(&self) -> FoldHasher<'static> {
@@ -31,9 +31,9 @@ impl BuildHasher for SecretHash {
     }
 }
 
-impl fmt::Debug for SecretHash {
+impl fmt::Debug for SecretHashBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SecretHash")
+        f.write_str("SecretHashBuilder")
     }
 }
 
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn each_map_has_different_seed() {
-        let (one, other) = (SecretHash::default(), SecretHash::default());
+        let (one, other) = (SecretHashBuilder::default(), SecretHashBuilder::default());
         assert_eq!(one.hash_one("name"), one.clone().hash_one("name"));
         assert_ne!(one.hash_one("name"), other.hash_one("name"));
     }

@@ -47,17 +47,17 @@ pub(crate) type RowCallback<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageE
 
 /// The snapshots of a data directory. Clones share the same state.
 #[derive(Clone)]
-pub struct Snapshots(Arc<Inner>);
+pub struct Snapshots(Arc<SnapshotsInner>);
 
-struct Inner {
-    folder: PathBuf,
-    room: Arc<DiskBudget>,
+struct SnapshotsInner {
+    dir: PathBuf,
+    disk_budget: Arc<DiskBudget>,
     faults: Faults,
-    state: Mutex<State>,
+    state: Mutex<SnapshotsState>,
 }
 
 #[derive(Default)]
-struct State {
+struct SnapshotsState {
     latest: Option<SnapshotFile>,
     /// The snapshot that was verified for a transfer.
     verified: Option<SnapshotMeta>,
@@ -96,13 +96,13 @@ impl Snapshots {
             // Left behind by a crash after a new snapshot was renamed and before the old one was deleted.
             fs::remove_file(&older.path).map_err(error)?;
         }
-        let state = State {
+        let state = SnapshotsState {
             latest,
             verified: None,
         };
-        let inner = Inner {
-            folder: dir.to_owned(),
-            room: Arc::clone(room),
+        let inner = SnapshotsInner {
+            dir: dir.to_owned(),
+            disk_budget: Arc::clone(room),
             faults: faults.clone(),
             state: Mutex::new(state),
         };
@@ -156,12 +156,12 @@ impl Snapshots {
         configuration: &Configuration,
         fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
-        let tmp = self.0.folder.join(CREATING_FILE);
-        let made = self.write(&tmp, point, configuration, fill);
-        if made.is_err() {
+        let tmp = self.0.dir.join(CREATING_FILE);
+        let created = self.write(&tmp, point, configuration, fill);
+        if created.is_err() {
             remove_unfinished_file(&tmp);
         }
-        made
+        created
     }
 
     /// Checks whether there is enough disk space for the rows of `view`. If necessary, the previous snapshot is
@@ -169,7 +169,7 @@ impl Snapshots {
     fn ensure_disk_space(&self, view: &TablesView) -> Result<(), InsufficientSpace> {
         if self
             .0
-            .room
+            .disk_budget
             .check_space_for_snapshot(view.size_bytes_max())
             .is_ok()
         {
@@ -180,7 +180,7 @@ impl Snapshots {
         let needed_bytes = rows
             .map(|(key, value)| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64)
             .sum();
-        let Err(no_room) = self.0.room.check_space_for_snapshot(needed_bytes) else {
+        let Err(no_room) = self.0.disk_budget.check_space_for_snapshot(needed_bytes) else {
             return Ok(());
         };
         let older = self
@@ -189,7 +189,7 @@ impl Snapshots {
             .take_if(|older| no_room.free_bytes.saturating_add(older.meta.size_bytes) >= needed_bytes);
         let Some(older) = older else { return Err(no_room) };
         remove_unfinished_file(&older.path);
-        self.0.room.check_space_for_snapshot(needed_bytes)
+        self.0.disk_budget.check_space_for_snapshot(needed_bytes)
     }
 
     fn write<E: From<StorageError>>(
@@ -209,7 +209,7 @@ impl Snapshots {
             unchecked_bytes += (key.len() + value.len()) as u64;
             if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
                 // Recheck the free space, because other components write to the same disk.
-                self.0.room.check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
+                self.0.disk_budget.check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
             writer.write_row(key, value).map_err(error)
@@ -296,14 +296,14 @@ impl Snapshots {
             // Dropping the previous receiver deletes its file, which has the same name.
             *receiver = None;
             self.0
-                .room
+                .disk_budget
                 .check_space_for_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
             *receiver = Some(SnapshotReceiver::create(
-                &self.0.folder.join(RECEIVING_FILE),
+                &self.0.dir.join(RECEIVING_FILE),
                 chunk.meta.clone(),
             )?);
         }
-        let path = self.0.folder.join(RECEIVING_FILE);
+        let path = self.0.dir.join(RECEIVING_FILE);
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
@@ -311,7 +311,7 @@ impl Snapshots {
             });
         };
         if active.is_due_for_sync(chunk) {
-            self.0.room.check_space_for_snapshot(RECEIVE_SYNC_BYTES)?;
+            self.0.disk_budget.check_space_for_snapshot(RECEIVE_SYNC_BYTES)?;
         }
         active.append(chunk)?;
         if !chunk.last {
@@ -326,14 +326,14 @@ impl Snapshots {
 
     /// Syncs a complete file, renames it, syncs the directory, and deletes the previous snapshot.
     fn finalize_file(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
-        let path = self.0.folder.join(file_name(&meta));
+        let path = self.0.dir.join(file_name(&meta));
         let error = |source| StorageError::file("cannot write", &path, source);
         self.check_failpoint(FailPoint::SnapshotSync)?;
         file.sync_all().map_err(error)?;
         self.check_failpoint(FailPoint::SnapshotRename)?;
         fs::rename(tmp, &path).map_err(error)?;
         self.check_failpoint(FailPoint::SnapshotRenamed)?;
-        dir::sync_directory(&self.0.folder)?;
+        dir::sync_directory(&self.0.dir)?;
         let opened = SnapshotFile {
             file: Arc::new(File::open(&path).map_err(error)?),
             meta,
@@ -364,7 +364,7 @@ impl Snapshots {
         Ok(())
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, SnapshotsState> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -372,7 +372,7 @@ impl Snapshots {
         self.0
             .faults
             .check_failpoint(point)
-            .map_err(|source| StorageError::file("cannot write", &self.0.folder, source))
+            .map_err(|source| StorageError::file("cannot write", &self.0.dir, source))
     }
 }
 

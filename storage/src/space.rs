@@ -55,7 +55,7 @@ pub(crate) struct DiskBudget {
     reserve_bytes: Option<u64>,
     merges: Mutex<MergeReservations>,
     /// Whether free space is below the reserve. Merges then run to free space, and not only to keep reads fast.
-    is_short: AtomicBool,
+    is_low: AtomicBool,
     /// Free bytes at the last check; 0 before the first one.
     free_bytes: AtomicU64,
     /// When a write last failed for lack of space.
@@ -67,7 +67,7 @@ pub(crate) struct DiskBudget {
 struct MergeReservations {
     /// Maximum size written by the next merge; during a merge, by the one after it.
     due_bytes: u64,
-    under_way: Option<RunningMerge>,
+    running: Option<RunningMerge>,
 }
 
 struct RunningMerge {
@@ -90,14 +90,14 @@ impl RunningMerge {
 
 impl MergeReservations {
     fn written_bytes(&self, free_bytes: u64) -> u64 {
-        self.under_way
+        self.running
             .as_ref()
             .map_or(0, |merge| merge.written_bytes(free_bytes))
     }
 
     /// Number of bytes that the current merge still has to write.
     fn remaining_bytes(&self, free_bytes: u64) -> u64 {
-        self.under_way
+        self.running
             .as_ref()
             .map_or(0, |merge| merge.cost_bytes - merge.written_bytes(free_bytes))
     }
@@ -105,14 +105,14 @@ impl MergeReservations {
 
 /// Result of checking the volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Measurement {
+struct SpaceMeasurement {
     free_bytes: u64,
     /// Bytes that will be written by the next merge and by flushing the data in memory.
     needed_bytes: u64,
     reserve_bytes: u64,
 }
 
-impl Measurement {
+impl SpaceMeasurement {
     fn spare_bytes(self) -> u64 {
         self.free_bytes.saturating_sub(self.needed_bytes)
     }
@@ -124,7 +124,7 @@ impl DiskBudget {
             probe,
             reserve_bytes,
             merges: Mutex::default(),
-            is_short: AtomicBool::new(false),
+            is_low: AtomicBool::new(false),
             free_bytes: AtomicU64::new(0),
             full_at: Mutex::new(None),
         }
@@ -133,12 +133,12 @@ impl DiskBudget {
     /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
     /// the log keeps growing in the meantime and deletions must not be rejected.
     pub(crate) fn check_space_for_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
-        self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
+        self.check_free_space(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
     /// Checks whether there is space for a new sorted run in addition to the current merge.
-    pub(crate) fn check_space_for_run(&self, bytes: u64) -> Result<(), InsufficientSpace> {
-        self.check(bytes, |seen, merges| {
+    pub(crate) fn check_space_for_flush(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+        self.check_free_space(bytes, |seen, merges| {
             let left = merges.remaining_bytes(seen.free_bytes);
             (seen.free_bytes.saturating_sub(left), seen.reserve_bytes / 4)
         })
@@ -146,19 +146,19 @@ impl DiskBudget {
 
     /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next merge.
     pub(crate) fn check_space_for_snapshot(&self, bytes: u64) -> Result<(), InsufficientSpace> {
-        self.check(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
+        self.check_free_space(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
 
     /// If the free space cannot be determined, the check passes. The write will then report the problem with the disk.
-    fn check(
+    fn check_free_space(
         &self,
         needed_bytes: u64,
-        usable_and_kept: impl FnOnce(Measurement, &MergeReservations) -> (u64, u64),
+        usable_and_kept: impl FnOnce(SpaceMeasurement, &MergeReservations) -> (u64, u64),
     ) -> Result<(), InsufficientSpace> {
         let Some(seen) = self.measure(0) else {
             return Ok(());
         };
-        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.merges());
+        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.lock_merge_reservations());
         if free_bytes >= needed_bytes.saturating_add(kept_bytes) {
             return Ok(());
         }
@@ -179,11 +179,11 @@ impl DiskBudget {
         let full_at = *self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
         full_at.is_some_and(|at| at.elapsed() < DISK_FULL_WINDOW)
             || self.is_low_on_space()
-            || self.check_space_for_run(bytes).is_err()
+            || self.check_space_for_flush(bytes).is_err()
     }
 
     pub(crate) fn is_merging(&self) -> bool {
-        self.merges().under_way.is_some()
+        self.lock_merge_reservations().running.is_some()
     }
 
     /// Returns the free bytes on the volume, or a very large number if they cannot be determined.
@@ -193,30 +193,30 @@ impl DiskBudget {
 
     /// Sets the maximum size written by the next merge.
     pub(crate) fn set_next_merge_cost(&self, due_bytes: u64) {
-        self.merges().due_bytes = due_bytes;
+        self.lock_merge_reservations().due_bytes = due_bytes;
     }
 
     /// Runs a merge that writes at most this many bytes.
     pub(crate) fn track_merge<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
-        self.merges().under_way = (self.probe)().ok().map(|volume| RunningMerge {
+        self.lock_merge_reservations().running = (self.probe)().ok().map(|volume| RunningMerge {
             cost_bytes,
             free_bytes: volume.free_bytes,
             others_bytes: 0,
         });
         let merged = merge();
-        self.merges().under_way = None;
+        self.lock_merge_reservations().running = None;
         merged
     }
 
     /// Records bytes that were written by something other than a merge.
     pub(crate) fn record_written_bytes(&self, bytes: u64) {
-        if let Some(merge) = &mut self.merges().under_way {
+        if let Some(merge) = &mut self.lock_merge_reservations().running {
             merge.others_bytes += bytes;
         }
     }
 
     pub(crate) fn is_low_on_space(&self) -> bool {
-        self.is_short.load(Ordering::Relaxed)
+        self.is_low.load(Ordering::Relaxed)
     }
 
     /// Free bytes at the last check; 0 before the first one.
@@ -225,13 +225,13 @@ impl DiskBudget {
     }
 
     /// Measures the free space. `pending_bytes` is the size of the buffered data that must still be flushed.
-    fn measure(&self, pending_bytes: u64) -> Option<Measurement> {
+    fn measure(&self, pending_bytes: u64) -> Option<SpaceMeasurement> {
         let volume = (self.probe)().ok()?;
         let free_bytes = volume.free_bytes;
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
-        let merges = self.merges();
+        let merges = self.lock_merge_reservations();
         let due_bytes = merges.due_bytes.saturating_sub(merges.written_bytes(free_bytes));
-        Some(Measurement {
+        Some(SpaceMeasurement {
             free_bytes,
             needed_bytes: due_bytes.saturating_add(pending_bytes),
             reserve_bytes: self.reserved_bytes(volume),
@@ -247,7 +247,7 @@ impl DiskBudget {
             })
     }
 
-    fn merges(&self) -> MutexGuard<'_, MergeReservations> {
+    fn lock_merge_reservations(&self) -> MutexGuard<'_, MergeReservations> {
         self.merges.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -278,17 +278,17 @@ impl InsufficientSpace {
 
 /// Tracks the free space level. The level is stored, because leaving it requires more free space than entering it.
 pub(crate) struct SpaceMonitor {
-    room: Arc<DiskBudget>,
+    disk_budget: Arc<DiskBudget>,
     level: DiskSpaceLevel,
-    seen: Measurement,
+    last_measurement: SpaceMeasurement,
 }
 
 impl SpaceMonitor {
-    pub(crate) fn new(room: Arc<DiskBudget>) -> SpaceMonitor {
+    pub(crate) fn new(disk_budget: Arc<DiskBudget>) -> SpaceMonitor {
         SpaceMonitor {
-            room,
+            disk_budget,
             level: DiskSpaceLevel::Ample,
-            seen: Measurement {
+            last_measurement: SpaceMeasurement {
                 free_bytes: 0,
                 needed_bytes: 0,
                 reserve_bytes: 0,
@@ -299,12 +299,12 @@ impl SpaceMonitor {
     /// Measures the free space. Returns the level if it has changed. If the free space cannot be determined, the level
     /// is unchanged, and the next write will report the problem with the disk.
     pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<DiskSpaceLevel> {
-        self.seen = self.room.measure(pending_bytes)?;
-        let level = next_level(self.level, self.seen);
+        self.last_measurement = self.disk_budget.measure(pending_bytes)?;
+        let level = next_level(self.level, self.last_measurement);
         let changed = level != self.level;
         self.level = level;
-        self.room
-            .is_short
+        self.disk_budget
+            .is_low
             .store(level != DiskSpaceLevel::Ample, Ordering::Relaxed);
         changed.then_some(level)
     }
@@ -314,17 +314,17 @@ impl SpaceMonitor {
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {
-        self.seen.free_bytes
+        self.last_measurement.free_bytes
     }
 
     /// Size of the rows that must be removed so that writes are accepted after the next merge. `live_bytes` of the
     /// `tables_bytes` survive a merge. A removed row counts twice: it frees its space, and no merge needs space for it.
     pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
-        let Measurement {
+        let SpaceMeasurement {
             free_bytes,
             needed_bytes,
             reserve_bytes,
-        } = self.seen;
+        } = self.last_measurement;
         let free_after = (free_bytes + tables_bytes).saturating_sub(live_bytes);
         let needed_after = needed_bytes
             .saturating_sub(tables_bytes)
@@ -338,13 +338,13 @@ impl SpaceMonitor {
 
     /// Free space below which writes are rejected: the reserve plus the size written by the next merge.
     pub(crate) fn required_free_bytes(&self) -> u64 {
-        self.seen.reserve_bytes.saturating_add(self.seen.needed_bytes)
+        self.last_measurement.reserve_bytes.saturating_add(self.last_measurement.needed_bytes)
     }
 }
 
 /// Computes the new disk space level from the current `level`. It only becomes critical when the volume is
 /// actually almost full. At the low level there is still space for a merge, and deletions must be accepted.
-fn next_level(level: DiskSpaceLevel, seen: Measurement) -> DiskSpaceLevel {
+fn next_level(level: DiskSpaceLevel, seen: SpaceMeasurement) -> DiskSpaceLevel {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
     match level {
@@ -397,8 +397,8 @@ mod tests {
         assert!(!is_full(Errno::IO));
     }
 
-    fn measure(free_bytes: u64, spare_bytes: u64) -> Measurement {
-        Measurement {
+    fn measure(free_bytes: u64, spare_bytes: u64) -> SpaceMeasurement {
+        SpaceMeasurement {
             free_bytes,
             needed_bytes: free_bytes - spare_bytes,
             reserve_bytes: 1_000,
@@ -430,10 +430,10 @@ mod tests {
     fn excess_bytes_excludes_already_deleted_rows() {
         let room = DiskBudget::new(statvfs(Path::new(".")), None);
         let mut watch = SpaceMonitor::new(Arc::new(room));
-        watch.seen = measure(2_900, 900);
+        watch.last_measurement = measure(2_900, 900);
         assert_eq!(watch.excess_bytes(2_000, 300), 0, "the merge alone makes room");
         assert_eq!(watch.excess_bytes(2_000, 2_000), 175);
-        watch.seen.free_bytes = 600;
+        watch.last_measurement.free_bytes = 600;
         assert_eq!(
             watch.excess_bytes(2_000, 2_000),
             1_900,
@@ -457,7 +457,7 @@ mod tests {
         let mut watch = SpaceMonitor::new(Arc::clone(&room));
         let spare = |watch: &mut SpaceMonitor| {
             assert_eq!(watch.measure(0), None);
-            watch.seen.spare_bytes()
+            watch.last_measurement.spare_bytes()
         };
         assert_eq!(spare(&mut watch), 4_000);
         room.track_merge(6_000, || {
@@ -472,7 +472,7 @@ mod tests {
         });
         assert_eq!(room.check_space_for_merge(5_500), Ok(()));
         assert!(room.check_space_for_merge(5_501).is_err());
-        assert_eq!(room.check_space_for_run(5_750), Ok(()));
-        assert!(room.check_space_for_run(5_751).is_err());
+        assert_eq!(room.check_space_for_flush(5_750), Ok(()));
+        assert!(room.check_space_for_flush(5_751).is_err());
     }
 }

@@ -99,16 +99,16 @@ const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The fjall database of the state tables, with its write buffers.
 pub(crate) struct Store {
     pub(crate) tree: Tree,
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
     pub(crate) faults: Faults,
-    layers: Mutex<BufferState>,
+    buffers: Mutex<BufferState>,
     /// Notified when a write buffer was sealed or flushed, when there may be something to merge, or when the threads
     /// must stop.
     changed: Condvar,
     /// Held while a run is written. No merge starts meanwhile, so the tables of a failed run can be distinguished from
     /// all others.
     writing_run: Mutex<()>,
-    pub(crate) room: Arc<DiskBudget>,
+    pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) verifier: Verifier,
     /// Estimated size of the stored rows that this process has deleted or overwritten since the last full merge.
     pub(crate) garbage_bytes: AtomicU64,
@@ -122,29 +122,29 @@ pub(crate) struct Store {
 struct BufferState {
     /// The applied position, including the buffered rows.
     applied: LogBase,
-    gathering: Arc<WriteBuffer>,
+    active: Arc<WriteBuffer>,
     /// Fill level of the active write buffer ([`WriteBuffer::put`]).
-    gathered_bytes: usize,
+    active_bytes: usize,
     /// The sealed write buffer that is being flushed, with its applied position.
-    storing: Option<(Arc<WriteBuffer>, LogBase)>,
+    flushing: Option<(Arc<WriteBuffer>, LogBase)>,
     /// The applied position stored in fjall.
     stored: LogBase,
     /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
     /// because the page cache does not prove that earlier data is on disk.
     durable: LogBase,
     /// Set if there is not enough disk space for the sealed write buffer.
-    held: Option<InsufficientSpace>,
+    flush_blocked: Option<InsufficientSpace>,
     /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
-    is_quiet: bool,
+    is_idle: bool,
     /// When the node last stopped being idle.
     busy_at: Instant,
     /// Set when writes have paused, until the flush thread has decided whether the write buffer is worth
     /// flushing.
-    must_rest: bool,
+    idle_flush_requested: bool,
     /// Set if a new sorted run was flushed, or disk space has become low.
     has_merge_work: bool,
     /// Set if there is not enough disk space for the next merge.
-    stuck: Option<BlockedMerge>,
+    blocked_merge: Option<BlockedMerge>,
     /// The latest size of the live rows, measured while disk space was low.
     live: Option<LiveRowsSize>,
     /// Lowest table number that a failed flush or merge may have left behind.
@@ -161,29 +161,29 @@ struct Failure {
 
 /// A consistent view of the buffered rows, which readers search before fjall.
 pub(crate) struct BufferedView {
-    pub(crate) gathering: WriteBufferView,
-    pub(crate) storing: Option<Arc<WriteBuffer>>,
+    pub(crate) active: WriteBufferView,
+    pub(crate) flushing: Option<Arc<WriteBuffer>>,
     pub(crate) applied: LogBase,
 }
 
 impl BufferedView {
     /// The buffered change of a key: `None` for no change, `Some(None)` for a deleted row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        let older = || self.storing.as_ref()?.get(key);
-        self.gathering.get(key).or_else(older)
+        let older = || self.flushing.as_ref()?.get(key);
+        self.active.get(key).or_else(older)
     }
 
     /// Size of the buffered rows.
     pub(crate) fn bytes(&self) -> u64 {
-        let older = self.storing.as_ref().map_or(0, |gather| gather.bytes());
-        (self.gathering.bytes() + older) as u64
+        let older = self.flushing.as_ref().map_or(0, |gather| gather.bytes());
+        (self.active.bytes() + older) as u64
     }
 
     /// Buffered changes of the keys in a range, in ascending order.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
-        let older = self.storing.as_ref();
+        let older = self.flushing.as_ref();
         crate::write_buffer::merge_changes(
-            self.gathering.changes_in_range(range),
+            self.active.changes_in_range(range),
             older.map_or_else(Vec::new, |gather| gather.changes_in_range(range)),
         )
     }
@@ -204,7 +204,7 @@ impl RunningStore {
         };
         stored.store.report_next_merge_cost();
         stored.spawn("state-writer", Store::flush_write_buffers)?;
-        stored.spawn("state-merger", Store::merge_runs)?;
+        stored.spawn("state-merger", Store::run_merge_loop)?;
         Ok(stored)
     }
 
@@ -216,9 +216,9 @@ impl RunningStore {
         let store = Arc::clone(&self.store);
         let thread = std::thread::Builder::new()
             .name(name.into())
-            .spawn(move || store.run(work));
+            .spawn(move || store.run_worker(work));
         let thread = thread.map_err(|source| {
-            StorageError::file("cannot start the writer thread for", &self.store.folder, source)
+            StorageError::file("cannot start the writer thread for", &self.store.dir, source)
         })?;
         self.threads.push(thread);
         Ok(())
@@ -243,25 +243,25 @@ impl Store {
         let has_journal_rows = internals::memtables_bytes(&tree.db) > 0;
         Store {
             tree,
-            folder: context.paths.state(),
+            dir: context.paths.state_dir(),
             faults: context.faults.clone(),
-            layers: Mutex::new(BufferState {
+            buffers: Mutex::new(BufferState {
                 applied,
-                gathering: Arc::default(),
-                gathered_bytes: 0,
-                storing: None,
+                active: Arc::default(),
+                active_bytes: 0,
+                flushing: None,
                 stored: if has_journal_rows {
                     LogBase::default()
                 } else {
                     applied
                 },
                 durable: LogBase::default(),
-                held: None,
-                is_quiet: false,
+                flush_blocked: None,
+                is_idle: false,
                 busy_at: Instant::now(),
-                must_rest: false,
+                idle_flush_requested: false,
                 has_merge_work: false,
-                stuck: None,
+                blocked_merge: None,
                 live: None,
                 unfinished_from: None,
                 failure: None,
@@ -269,7 +269,7 @@ impl Store {
             }),
             changed: Condvar::new(),
             writing_run: Mutex::new(()),
-            room: Arc::clone(&context.room),
+            disk_budget: Arc::clone(&context.disk_budget),
             verifier: Verifier::new(context.paths.clone()),
             garbage_bytes: AtomicU64::new(0),
             largest_rows_bytes: AtomicU64::new(0),
@@ -278,7 +278,7 @@ impl Store {
     }
 
     fn lock_buffers(&self) -> MutexGuard<'_, BufferState> {
-        self.layers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.buffers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn wait<'a>(&self, layers: MutexGuard<'a, BufferState>) -> MutexGuard<'a, BufferState> {
@@ -296,7 +296,7 @@ impl Store {
     }
 
     /// Index of the last log entry whose rows are flushed.
-    pub(crate) fn stored_index(&self) -> Index {
+    pub(crate) fn flushed_index(&self) -> Index {
         self.lock_buffers().stored.id.index
     }
 
@@ -304,8 +304,8 @@ impl Store {
     pub(crate) fn view(&self) -> (BufferedView, Snapshot) {
         let layers = self.lock_buffers();
         let gathered = BufferedView {
-            gathering: layers.gathering.view(),
-            storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
+            active: layers.active.view(),
+            flushing: layers.flushing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
         };
         // A flush may complete concurrently, but the view still has its rows in the sealed buffer. A later
@@ -316,8 +316,8 @@ impl Store {
     /// The currently buffered change of a key.
     pub(crate) fn buffered_change(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let layers = self.lock_buffers();
-        let gathering = Arc::clone(&layers.gathering);
-        let storing = layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather));
+        let gathering = Arc::clone(&layers.active);
+        let storing = layers.flushing.as_ref().map(|(gather, _)| Arc::clone(gather));
         drop(layers);
         gathering.get(key).or_else(|| storing?.get(key))
     }
@@ -337,7 +337,7 @@ impl Store {
         if layers.is_flush_lagging() {
             layers = self.throttle_commit(layers, &changes);
         }
-        layers.check()?;
+        layers.check_not_failed()?;
         let applied = layers.applied;
         assert!(
             point.id.index > applied.id.index,
@@ -346,10 +346,10 @@ impl Store {
             applied.id.index
         );
         assert!(point.id.term >= applied.id.term, "the term decreased");
-        layers.gathered_bytes = layers.gathering.put(changes);
+        layers.active_bytes = layers.active.put(changes);
         layers.applied = point;
-        if layers.gathered_bytes >= WRITE_BUFFER_BYTES && layers.storing.is_none() {
-            (layers.is_quiet, layers.busy_at) = (false, Instant::now());
+        if layers.active_bytes >= WRITE_BUFFER_BYTES && layers.flushing.is_none() {
+            (layers.is_idle, layers.busy_at) = (false, Instant::now());
             layers.seal();
             self.changed.notify_all();
         }
@@ -372,32 +372,32 @@ impl Store {
 
     /// Maximum size of the active write buffer while the previous one is being flushed.
     fn buffered_bytes_max(&self) -> usize {
-        if self.room.is_low_on_space() {
+        if self.disk_budget.is_low_on_space() {
             WRITE_BUFFER_BYTES * LOW_SPACE_FACTOR
         } else {
             let part =
-                usize::try_from(self.room.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
+                usize::try_from(self.disk_budget.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
             part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * FLUSH_BACKLOG_FACTOR)
         }
     }
 
     /// Flushes all buffered rows and waits until they are durable.
     ///
-    /// [`StorageError::NoRoom`] is not fatal. The rows are in the log, and are flushed when there is enough space.
+    /// [`StorageError::InsufficientSpace`] is not fatal. The rows are in the log, and are flushed when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
         self.check_failpoint(FailPoint::StateSync)?;
         let mut layers = self.lock_buffers();
         let target = layers.applied;
         loop {
-            layers.check()?;
+            layers.check_not_failed()?;
             if layers.stored.id.index >= target.id.index {
                 layers.durable = layers.stored;
                 return Ok(target);
             }
-            if let Some(no_room) = layers.held {
-                return Err(StorageError::NoRoom(no_room));
+            if let Some(no_room) = layers.flush_blocked {
+                return Err(StorageError::InsufficientSpace(no_room));
             }
-            if layers.storing.is_none() {
+            if layers.flushing.is_none() {
                 layers.seal();
                 self.changed.notify_all();
             }
@@ -409,18 +409,18 @@ impl Store {
     pub(crate) fn on_snapshot_installed(&self, point: LogBase) {
         let mut layers = self.lock_buffers();
         assert!(
-            layers.storing.is_none(),
+            layers.flushing.is_none(),
             "flush in progress during a snapshot install"
         );
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
         drop(layers);
-        self.wake_merges();
+        self.wake_merge_thread();
     }
 
     /// Frees memory and the space of deleted rows when the node is idle. Does not block.
     pub(crate) fn flush_when_idle(&self) {
         let mut layers = self.lock_buffers();
-        (layers.is_quiet, layers.must_rest) = (true, true);
+        (layers.is_idle, layers.idle_flush_requested) = (true, true);
         self.changed.notify_all();
     }
 
@@ -428,7 +428,7 @@ impl Store {
     /// not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
         // Skip the flush if merging is impossible, because sorted runs would only accumulate.
-        if self.lock_buffers().stuck.is_none() && !self.verifier.is_state_damaged() {
+        if self.lock_buffers().blocked_merge.is_none() && !self.verifier.is_state_damaged() {
             self.seal_buffer_if_large_enough(1)?;
         }
         Ok(())
@@ -436,9 +436,9 @@ impl Store {
 
     pub(crate) fn seal_buffer_if_large_enough(&self, bytes_min: u64) -> Result<(), StorageError> {
         let mut layers = self.lock_buffers();
-        layers.check()?;
-        if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
-            layers.is_quiet = true;
+        layers.check_not_failed()?;
+        if layers.flushing.is_none() && layers.active_bytes as u64 >= bytes_min {
+            layers.is_idle = true;
             layers.seal();
             self.changed.notify_all();
         }
@@ -447,12 +447,12 @@ impl Store {
 
     /// Returns whether a flush is waiting for disk space.
     pub(crate) fn is_waiting_for_space(&self) -> bool {
-        self.lock_buffers().held.is_some()
+        self.lock_buffers().flush_blocked.is_some()
     }
 
     pub(crate) fn is_idle(&self) -> bool {
         let layers = self.lock_buffers();
-        layers.is_quiet || layers.busy_at.elapsed() >= IDLE_THRESHOLD
+        layers.is_idle || layers.busy_at.elapsed() >= IDLE_THRESHOLD
     }
 
     pub(crate) fn is_closing(&self) -> bool {
@@ -461,7 +461,7 @@ impl Store {
 
     /// Records whether the next merge is blocked. Returns whether it was blocked before.
     pub(crate) fn set_blocked_merge(&self, stuck: Option<BlockedMerge>) -> bool {
-        std::mem::replace(&mut self.lock_buffers().stuck, stuck).is_some()
+        std::mem::replace(&mut self.lock_buffers().blocked_merge, stuck).is_some()
     }
 
     pub(crate) fn set_live_rows_size(&self, live: LiveRowsSize) {
@@ -471,11 +471,11 @@ impl Store {
     /// The size of the live rows; `None` if it has not been measured since space became low.
     pub(crate) fn live_rows_size(&self) -> Option<LiveRowsSize> {
         let mut layers = self.lock_buffers();
-        layers.live = layers.live.filter(|_| self.room.is_low_on_space());
+        layers.live = layers.live.filter(|_| self.disk_budget.is_low_on_space());
         layers.live
     }
 
-    fn wake_merges(&self) {
+    fn wake_merge_thread(&self) {
         self.report_next_merge_cost();
         self.lock_buffers().has_merge_work = true;
         self.changed.notify_all();
@@ -503,18 +503,18 @@ impl Store {
     /// Size of the buffered rows that will be written to a table.
     pub(crate) fn pending_bytes(&self) -> u64 {
         let layers = self.lock_buffers();
-        let storing = layers.storing.as_ref().map_or(0, |(gather, _)| gather.bytes());
-        (layers.gathering.bytes() + storing) as u64
+        let storing = layers.flushing.as_ref().map_or(0, |(gather, _)| gather.bytes());
+        (layers.active.bytes() + storing) as u64
     }
 
     /// Returns an error if a flush has failed, so that the failure is noticed even without new commits.
-    pub(crate) fn check(&self) -> Result<(), StorageError> {
-        self.lock_buffers().check()
+    pub(crate) fn check_not_failed(&self) -> Result<(), StorageError> {
+        self.lock_buffers().check_not_failed()
     }
 
     /// Runs the body of a thread. A panic is reported like a failed write. Otherwise commits could wait forever for a
     /// thread that no longer exists.
-    fn run(&self, work: fn(&Store) -> Result<(), StorageError>) {
+    fn run_worker(&self, work: fn(&Store) -> Result<(), StorageError>) {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
             .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
         if let Err(error) = result {
@@ -529,15 +529,15 @@ impl Store {
     fn flush_write_buffers(&self) -> Result<(), StorageError> {
         loop {
             let mut layers = self.lock_buffers();
-            while layers.storing.is_none() && !layers.must_rest && !layers.closing {
+            while layers.flushing.is_none() && !layers.idle_flush_requested && !layers.closing {
                 layers = self.wait(layers);
             }
             if layers.closing {
                 return Ok(());
             }
-            let Some((gather, point)) = layers.storing.clone() else {
-                layers.must_rest = false;
-                let gathering = Arc::clone(&layers.gathering);
+            let Some((gather, point)) = layers.flushing.clone() else {
+                layers.idle_flush_requested = false;
+                let gathering = Arc::clone(&layers.active);
                 drop(layers);
                 let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
                 if !self.verifier.is_state_damaged() {
@@ -558,8 +558,8 @@ impl Store {
         let bytes = gather.bytes() as u64;
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
-            let mut room = self.room.check_space_for_run(bytes);
-            if room.is_err() && self.room.is_merging() {
+            let mut room = self.disk_budget.check_space_for_flush(bytes);
+            if room.is_err() && self.disk_budget.is_merging() {
                 // The merge will free space when it finishes.
                 std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
@@ -570,19 +570,19 @@ impl Store {
                 self.pause(SPACE_POLL_INTERVAL);
                 return false;
             }
-            let removals_help = layers.stuck.is_some_and(|stuck| stuck.removals_help);
-            let can_merge = layers.stuck.is_none() && !is_damaged;
+            let removals_help = layers.blocked_merge.is_some_and(|stuck| stuck.removals_help);
+            let can_merge = layers.blocked_merge.is_none() && !is_damaged;
             if !can_merge
                 && levels.runs >= UNMERGEABLE_RUNS_MAX + usize::from(removals_help) * EXTRA_DELETION_RUNS_MAX
             {
                 room = Err(layers
-                    .stuck
-                    .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.no_room));
+                    .blocked_merge
+                    .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.shortage));
             }
             // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
             // the space for their merge.
             let must_merge =
-                can_merge && (levels.is_merge_overdue() || (self.room.is_low_on_space() && levels.runs > 0));
+                can_merge && (levels.is_merge_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
             self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
@@ -599,19 +599,19 @@ impl Store {
 
     /// Records whether the sealed write buffer must wait for disk space.
     fn set_waiting_for_space(&self, layers: &mut BufferState, no_room: Option<InsufficientSpace>) {
-        let was_held = std::mem::replace(&mut layers.held, no_room).is_some();
+        let was_held = std::mem::replace(&mut layers.flush_blocked, no_room).is_some();
         if was_held == no_room.is_some() {
             return;
         }
         self.changed.notify_all();
         if let Some(no_room) = no_room {
-            let why = match self.verifier.is_state_damaged() {
+            let reason = match self.verifier.is_state_damaged() {
                 true => "corrupt tables cannot be compacted".to_owned(),
                 false => no_room.to_string(),
             };
             tracing::warn!(
-                folder = %self.folder.display(),
-                "cannot flush applied writes to the state tables; they remain in memory and in the log: {why}"
+                folder = %self.dir.display(),
+                "cannot flush applied writes to the state tables; they remain in memory and in the log: {reason}"
             );
         }
     }
@@ -625,8 +625,8 @@ impl Store {
         let rows = gather.all_changes().inspect(|(_, value)| {
             largest_bytes = value.as_ref().map_or(0, Bytes::len).max(largest_bytes);
         });
-        match self.write_run(point, bytes, rows.map(Ok)) {
-            Err(StorageError::NoRoom(no_room)) => {
+        match self.write_sorted_run(point, bytes, rows.map(Ok)) {
+            Err(StorageError::InsufficientSpace(no_room)) => {
                 self.set_waiting_for_space(&mut self.lock_buffers(), Some(no_room));
                 self.pause(DISK_FULL_RETRY_DELAY);
                 return Ok(());
@@ -634,16 +634,16 @@ impl Store {
             written => written?,
         }
         self.check_failpoint(FailPoint::StateStored)?;
-        self.room.record_written_bytes(bytes);
+        self.disk_budget.record_written_bytes(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
         // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and a snapshot
         // installation waits until this is `None`.
         let mut layers = self.lock_buffers();
-        layers.storing = None;
+        layers.flushing = None;
         (layers.stored, layers.durable) = (point, point);
         drop(layers);
-        self.wake_merges();
+        self.wake_merge_thread();
         Ok(())
     }
 
@@ -666,8 +666,8 @@ impl Store {
     }
 
     /// Atomically applies these ascending changes of about `bytes`, and sets the applied position to `point`. They are
-    /// durable when this returns. After [`StorageError::NoRoom`], nothing has changed.
-    pub(crate) fn write_run(
+    /// durable when this returns. After [`StorageError::InsufficientSpace`], nothing has changed.
+    pub(crate) fn write_sorted_run(
         &self,
         point: LogBase,
         bytes: u64,
@@ -698,7 +698,7 @@ impl Store {
     }
 
     /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished_tables`],
-    /// and a full volume is reported as [`StorageError::NoRoom`].
+    /// and a full volume is reported as [`StorageError::InsufficientSpace`].
     pub(crate) fn write_tables(
         &self,
         bytes: u64,
@@ -709,11 +709,11 @@ impl Store {
         let mut layers = self.lock_buffers();
         layers.unfinished_from = Some(first.min(layers.unfinished_from.unwrap_or(first)));
         drop(layers);
-        self.wake_merges();
+        self.wake_merge_thread();
         if !error.is_disk_full() {
             return Err(error);
         }
-        self.room.record_disk_full();
+        self.disk_budget.record_disk_full();
         Err(InsufficientSpace::disk_full(bytes).into())
     }
 
@@ -739,13 +739,13 @@ impl Store {
     pub(crate) fn check_failpoint(&self, point: FailPoint) -> Result<(), StorageError> {
         self.faults
             .check_failpoint(point)
-            .map_err(|source| StorageError::file("cannot write", &self.folder, source))
+            .map_err(|source| StorageError::file("cannot write", &self.dir, source))
     }
 
     /// Converts the error of a failed read or write. Unless the volume is full, also triggers the verifier to check for
     /// corruption.
     pub(crate) fn convert_error(&self, source: fjall::Error) -> StorageError {
-        let error = StorageError::state(&self.folder, source);
+        let error = StorageError::state(&self.dir, source);
         if !error.is_disk_full() {
             self.verifier.request_urgent_pass();
         }
@@ -756,31 +756,31 @@ impl Store {
 impl BufferState {
     /// Seals the active write buffer so that it will be flushed. No other flush may be in progress.
     fn seal(&mut self) {
-        assert!(self.storing.is_none(), "a write buffer is already being flushed");
+        assert!(self.flushing.is_none(), "a write buffer is already being flushed");
         // When idle, free the memory. Under load, preallocate the next write buffer, so that it need not grow
         // incrementally.
-        let next = if self.is_quiet {
+        let next = if self.is_idle {
             WriteBuffer::default()
         } else {
-            self.gathering.empty_successor()
+            self.active.empty_with_same_capacity()
         };
-        let gather = std::mem::replace(&mut self.gathering, Arc::new(next));
-        self.gathered_bytes = 0;
-        self.storing = Some((gather, self.applied));
+        let gather = std::mem::replace(&mut self.active, Arc::new(next));
+        self.active_bytes = 0;
+        self.flushing = Some((gather, self.applied));
     }
 
     /// Returns whether the next commit must wait for the current flush. It does not wait if the flush is delayed by a
     /// lack of disk space.
     fn must_wait_for_flush(&self, gathered_max: usize) -> bool {
-        self.storing.is_some() && self.gathered_bytes >= gathered_max && self.held.is_none()
+        self.flushing.is_some() && self.active_bytes >= gathered_max && self.flush_blocked.is_none()
     }
 
     /// Returns whether flushing lags behind the commits.
     fn is_flush_lagging(&self) -> bool {
-        self.storing.is_some() && self.gathered_bytes >= THROTTLE_THRESHOLD_BYTES && self.held.is_none()
+        self.flushing.is_some() && self.active_bytes >= THROTTLE_THRESHOLD_BYTES && self.flush_blocked.is_none()
     }
 
-    fn check(&mut self) -> Result<(), StorageError> {
+    fn check_not_failed(&mut self) -> Result<(), StorageError> {
         match &mut self.failure {
             None => Ok(()),
             Some(failure) => Err(failure.error.take().unwrap_or(StorageError::Poisoned)),

@@ -56,7 +56,7 @@ pub(crate) const INSTALL_MARKER_KEY: [u8; 2] = [0, b'i'];
 /// Resources that the tables share with the rest of an open data directory.
 pub(crate) struct TablesContext {
     pub(crate) paths: Paths,
-    pub(crate) room: Arc<DiskBudget>,
+    pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) faults: Faults,
     pub(crate) lock: Arc<DataDirLock>,
 }
@@ -71,7 +71,7 @@ impl Tables {
     ///
     /// Returns `Ok(None)` if the record of the applied position is corrupt.
     pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
-        let dir = context.paths.state();
+        let dir = context.paths.state_dir();
         let error = |source| StorageError::state(&dir, source);
         let journals = dir::list(&dir)?
             .into_iter()
@@ -148,10 +148,10 @@ impl Tables {
     /// A consistent view of the rows and their applied position. Keep it only as long as needed, because it prevents
     /// overwritten rows from being freed in memory and on disk.
     pub fn view(&self) -> TablesView {
-        let (gathered, stored) = self.store().view();
+        let (buffered, stored) = self.store().view();
         TablesView {
             tables: self.clone(),
-            gathered,
+            buffered,
             stored,
         }
     }
@@ -159,7 +159,7 @@ impl Tables {
     /// Makes all rows up to the applied position durable and returns that position.
     ///
     /// # Errors
-    /// [`StorageError::NoRoom`], after which the rows are flushed later. Any other failed write or sync is fatal.
+    /// [`StorageError::InsufficientSpace`], after which the rows are flushed later. Any other failed write or sync is fatal.
     pub fn sync(&self) -> Result<LogBase, StorageError> {
         self.store().sync()
     }
@@ -226,14 +226,14 @@ impl TablesBatch {
 /// A consistent view of the tables.
 pub struct TablesView {
     tables: Tables,
-    gathered: BufferedView,
+    buffered: BufferedView,
     stored: fjall::Snapshot,
 }
 
 impl TablesView {
     /// Log position of this view.
     pub fn applied_position(&self) -> LogBase {
-        self.gathered.applied
+        self.buffered.applied
     }
 
     /// Returns the value of a row in this view.
@@ -242,7 +242,7 @@ impl TablesView {
     /// A failed read.
     pub fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let key = row_key(table, key);
-        if let Some(gathered) = self.gathered.get(&key) {
+        if let Some(gathered) = self.buffered.get(&key) {
             return Ok(gathered);
         }
         let store = self.tables.store();
@@ -273,7 +273,7 @@ impl TablesView {
 
     /// Upper bound on the total size of all rows, including deleted and overwritten rows.
     pub(crate) fn size_bytes_max(&self) -> u64 {
-        self.tables.size_bytes() + self.gathered.bytes()
+        self.tables.size_bytes() + self.buffered.bytes()
     }
 
     /// All rows of all tables except the internal one, with complete keys.
@@ -286,7 +286,7 @@ impl TablesView {
         let end = range.end.clone().map_or(Bound::Unbounded, Bound::Excluded);
         let bounds = (Bound::Included(range.start.clone()), end);
         Rows {
-            gathered: self.gathered.changes_in_range(range).into_iter().peekable(),
+            buffered: self.buffered.changes_in_range(range).into_iter().peekable(),
             stored: self
                 .stored
                 .range::<Bytes, _>(&self.tables.store().tree.keyspace, bounds),
@@ -299,7 +299,7 @@ impl TablesView {
 
 /// Rows in ascending order of their keys.
 pub struct Rows {
-    gathered: std::iter::Peekable<std::vec::IntoIter<RowChange>>,
+    buffered: std::iter::Peekable<std::vec::IntoIter<RowChange>>,
     stored: fjall::Iter,
     /// A row read from `stored` but not returned yet.
     next_stored: Option<(Bytes, Bytes)>,
@@ -324,14 +324,14 @@ impl Rows {
     fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, StorageError> {
         loop {
             self.read_ahead()?;
-            let Some((changed, _)) = self.gathered.peek() else {
+            let Some((changed, _)) = self.buffered.peek() else {
                 return Ok(self.next_stored.take());
             };
             if let Some(row) = self.next_stored.take_if(|(key, _)| *key < *changed) {
                 return Ok(Some(row));
             }
             self.next_stored.take_if(|(key, _)| *key == *changed);
-            if let Some((key, Some(value))) = self.gathered.next() {
+            if let Some((key, Some(value))) = self.buffered.next() {
                 return Ok(Some((key, value)));
             }
         }

@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use crate::database::{CorruptionMessage, DatabaseScan};
 use crate::dir::Paths;
 use crate::error::StorageError;
-use crate::journal::Database;
+use crate::journal::DatabaseKind;
 
 /// Interval between the starts of two verification passes.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
@@ -53,18 +53,18 @@ impl VerificationReport {
 
 /// Verifies the files of a data directory. Clones share the same state.
 #[derive(Clone, Debug)]
-pub struct Verifier(Arc<Shared>);
+pub struct Verifier(Arc<VerifierInner>);
 
 #[derive(Debug)]
-struct Shared {
+struct VerifierInner {
     paths: Paths,
-    progress: Mutex<Progress>,
+    progress: Mutex<VerifierState>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct Progress {
-    verdict: VerificationReport,
+struct VerifierState {
+    report: VerificationReport,
     /// Set after a failed read, until a pass has ended.
     is_urgent: bool,
     is_closing: bool,
@@ -72,7 +72,7 @@ struct Progress {
 
 impl Verifier {
     pub(crate) fn new(paths: Paths) -> Verifier {
-        Verifier(Arc::new(Shared {
+        Verifier(Arc::new(VerifierInner {
             paths,
             progress: Mutex::default(),
             changed: Condvar::new(),
@@ -81,12 +81,12 @@ impl Verifier {
 
     /// Result of the latest verification pass.
     pub fn latest_report(&self) -> VerificationReport {
-        self.progress().verdict.clone()
+        self.lock_state().report.clone()
     }
 
     /// Returns whether the state is known to have a corrupt file.
     pub fn is_state_damaged(&self) -> bool {
-        !self.progress().verdict.state.is_empty()
+        !self.lock_state().report.state.is_empty()
     }
 
     /// Determines whether corruption explains a failed read. Verifies everything at full speed, unless corruption is
@@ -100,8 +100,8 @@ impl Verifier {
 
     /// Requests an immediate pass after a failed read, unless corruption is already known.
     pub(crate) fn request_urgent_pass(&self) {
-        let mut progress = self.progress();
-        progress.is_urgent |= progress.verdict.state.is_empty();
+        let mut progress = self.lock_state();
+        progress.is_urgent |= progress.report.state.is_empty();
         self.0.changed.notify_all();
     }
 
@@ -130,13 +130,13 @@ impl Verifier {
             .is_continue()
         {
             let is_early = started.elapsed().is_ok_and(|elapsed| elapsed < interval);
-            if is_early && !self.progress().is_urgent {
+            if is_early && !self.lock_state().is_urgent {
                 continue;
             }
             started = SystemTime::now();
-            let is_hurried = |progress: &Progress| progress.is_closing || progress.is_urgent;
+            let is_hurried = |progress: &VerifierState| progress.is_closing || progress.is_urgent;
             let is_clean = self.run_pass(&mut |took| self.wait(took * VERIFY_PAUSE_FACTOR, is_hurried));
-            self.progress().is_urgent = false;
+            self.lock_state().is_urgent = false;
             interval = if is_clean {
                 VERIFY_INTERVAL
             } else {
@@ -146,11 +146,11 @@ impl Verifier {
     }
 
     /// Waits for `time` or until `ends` returns true. Returns `Break` if the thread must stop.
-    fn wait(&self, time: Duration, ends: impl Fn(&Progress) -> bool) -> ControlFlow<()> {
+    fn wait(&self, time: Duration, ends: impl Fn(&VerifierState) -> bool) -> ControlFlow<()> {
         let waited = self
             .0
             .changed
-            .wait_timeout_while(self.progress(), time, |progress| !ends(progress));
+            .wait_timeout_while(self.lock_state(), time, |progress| !ends(progress));
         match waited.unwrap_or_else(PoisonError::into_inner).0.is_closing {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
@@ -159,21 +159,21 @@ impl Verifier {
 
     /// Verifies both databases. Returns whether all files were read and are intact.
     fn run_pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
-        let found = [Database::State, Database::Wal].map(|database| {
+        let found = [DatabaseKind::State, DatabaseKind::Wal].map(|database| {
             let found = self.find_corruption(database, pause).inspect_err(|error| {
                 tracing::warn!(%error, "failed to verify tables; retrying in a minute");
             });
             found.ok().map(|found| self.record_corruption(database, found))
         });
         if found.iter().all(Option::is_some) {
-            self.progress().verdict.verified_at = Some(SystemTime::now());
+            self.lock_state().report.verified_at = Some(SystemTime::now());
         }
         found == [Some(0); 2]
     }
 
     fn find_corruption(
         &self,
-        database: Database,
+        database: DatabaseKind,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
     ) -> Result<Vec<CorruptionMessage>, StorageError> {
         let survey = || DatabaseScan::scan_directory(&self.0.paths.database_dir(database), database);
@@ -210,11 +210,11 @@ impl Verifier {
     }
 
     /// Logs newly found corruption. Returns the number of corrupt files.
-    fn record_corruption(&self, database: Database, found: Vec<CorruptionMessage>) -> usize {
-        let verdict = &mut self.progress().verdict;
+    fn record_corruption(&self, database: DatabaseKind, found: Vec<CorruptionMessage>) -> usize {
+        let verdict = &mut self.lock_state().report;
         let known = match database {
-            Database::Wal => &mut verdict.log,
-            Database::State => &mut verdict.state,
+            DatabaseKind::Wal => &mut verdict.log,
+            DatabaseKind::State => &mut verdict.state,
         };
         for damage in found.iter().filter(|damage| !known.contains(damage)) {
             tracing::error!(
@@ -225,7 +225,7 @@ impl Verifier {
         known.len()
     }
 
-    fn progress(&self) -> MutexGuard<'_, Progress> {
+    fn lock_state(&self) -> MutexGuard<'_, VerifierState> {
         self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -238,7 +238,7 @@ pub(crate) struct VerifierThread {
 
 impl Drop for VerifierThread {
     fn drop(&mut self) {
-        self.verifier.progress().is_closing = true;
+        self.verifier.lock_state().is_closing = true;
         self.verifier.0.changed.notify_all();
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
             tracing::error!("the table verification thread panicked: please report this bug");

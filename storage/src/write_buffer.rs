@@ -20,7 +20,7 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
 use crate::changes::{Changes, RowRanges};
-use crate::secret_hash::SecretHash;
+use crate::secret_hash::SecretHashBuilder;
 
 /// Approximate memory for a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
@@ -64,7 +64,7 @@ struct Rows {
     /// Index in `rows` of the newest row of each key. A hash table, because nearly all rows are only written
     /// and looked up.
     newest: HashTable<usize>,
-    hasher: SecretHash,
+    hasher: SecretHashBuilder,
     /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
     /// Total size of the newest row of each key.
@@ -75,7 +75,7 @@ struct Rows {
 
 #[derive(Clone, Debug)]
 struct Row {
-    places: RowRanges,
+    ranges: RowRanges,
     /// Index of the commit whose buffer contains the value.
     commit: usize,
     /// Index of the row that this one has replaced; [`ALL_ROWS`] for none.
@@ -86,18 +86,18 @@ struct Row {
 
 impl Row {
     fn key<'a>(&self, keys: &'a [u8]) -> &'a [u8] {
-        &keys[self.places.key.clone()]
+        &keys[self.ranges.key.clone()]
     }
 
     fn value(&self, values: &[Bytes]) -> Option<Bytes> {
-        let place = self.places.value.clone()?;
+        let place = self.ranges.value.clone()?;
         Some(values[self.commit].slice(place))
     }
 }
 
 impl Rows {
     /// Appends a row whose value is in the newest buffer.
-    fn push(&mut self, key: &[u8], mut places: RowRanges) {
+    fn push(&mut self, key: &[u8], mut ranges: RowRanges) {
         let Rows {
             rows, keys, hasher, ..
         } = self;
@@ -107,20 +107,20 @@ impl Rows {
             |known| rows[*known].key(keys) == key,
             |known| hasher.hash_one(rows[*known].key(keys)),
         );
-        self.bytes += places.value_bytes();
+        self.bytes += ranges.value_bytes();
         let older = match entry {
             Entry::Occupied(mut slot) => {
                 let older = std::mem::replace(slot.get_mut(), number);
                 let replaced = &mut rows[older];
                 replaced.newer = number;
-                places.key = replaced.places.key.clone();
-                self.bytes -= replaced.places.value_bytes();
-                self.replaced_bytes += replaced.places.value_bytes() + ROW_OVERHEAD_BYTES;
+                ranges.key = replaced.ranges.key.clone();
+                self.bytes -= replaced.ranges.value_bytes();
+                self.replaced_bytes += replaced.ranges.value_bytes() + ROW_OVERHEAD_BYTES;
                 older
             }
             Entry::Vacant(slot) => {
                 slot.insert(number);
-                places.key = keys.len()..keys.len() + key.len();
+                ranges.key = keys.len()..keys.len() + key.len();
                 keys.extend_from_slice(key);
                 self.bytes += key.len() + ROW_OVERHEAD_BYTES;
                 if let Some(ordered) = key.first().and_then(|table| self.ordered.get_mut(table)) {
@@ -130,7 +130,7 @@ impl Rows {
             }
         };
         rows.push(Row {
-            places,
+            ranges,
             commit: self.values.len() - 1,
             older,
             newer: ALL_ROWS,
@@ -165,7 +165,7 @@ impl Rows {
 impl WriteBuffer {
     /// Creates an empty write buffer with capacity for as many rows as this one has, because the next one usually gets
     /// about as many.
-    pub(crate) fn empty_successor(&self) -> WriteBuffer {
+    pub(crate) fn empty_with_same_capacity(&self) -> WriteBuffer {
         let full = self.read();
         let with_spare = |len: usize| len + len / 8;
         WriteBuffer {
@@ -208,13 +208,13 @@ impl WriteBuffer {
         self.visible_changes_in_range(range, ALL_ROWS)
     }
 
-    /// Returns up to `most` random keys, and the total number of keys.
-    pub(crate) fn sample_keys(&self, most: usize) -> (Vec<Bytes>, usize) {
+    /// Returns up to `max` random keys, and the total number of keys.
+    pub(crate) fn sample_keys(&self, max: usize) -> (Vec<Bytes>, usize) {
         let rows = self.read();
         let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
         // The hash function is randomly seeded, so the iteration order is independent of the keys.
         (
-            rows.newest.iter().take(most).map(key).collect(),
+            rows.newest.iter().take(max).map(key).collect(),
             rows.newest.len(),
         )
     }
@@ -259,7 +259,7 @@ impl WriteBuffer {
         for table in &mut tables {
             table.sort_unstable_by(|a, b| a.key(&keys).cmp(b.key(&keys)));
         }
-        let change = move |row: Row| (keys.slice(row.places.key.clone()), row.value(&values));
+        let change = move |row: Row| (keys.slice(row.ranges.key.clone()), row.value(&values));
         tables.into_iter().flatten().map(change)
     }
 
@@ -267,7 +267,7 @@ impl WriteBuffer {
     pub(crate) fn view(self: &Arc<Self>) -> WriteBufferView {
         let rows = self.read();
         WriteBufferView {
-            gather: Arc::clone(self),
+            buffer: Arc::clone(self),
             count: rows.rows.len(),
             bytes: rows.bytes,
         }
@@ -285,7 +285,7 @@ impl WriteBuffer {
 /// A view of a write buffer as of one commit.
 #[derive(Debug)]
 pub(crate) struct WriteBufferView {
-    gather: Arc<WriteBuffer>,
+    buffer: Arc<WriteBuffer>,
     /// Number of rows that are visible in the view.
     count: usize,
     bytes: usize,
@@ -294,7 +294,7 @@ pub(crate) struct WriteBufferView {
 impl WriteBufferView {
     /// Like [`WriteBuffer::get`], but only sees the rows in this view.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        self.gather.read().get(key, self.count)
+        self.buffer.read().get(key, self.count)
     }
 
     /// Size of the write buffer; see [`WriteBuffer::bytes`].
@@ -304,7 +304,7 @@ impl WriteBufferView {
 
     /// Like [`WriteBuffer::changes_in_range`], but only sees the rows in this view.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
-        self.gather.visible_changes_in_range(range, self.count)
+        self.buffer.visible_changes_in_range(range, self.count)
     }
 }
 

@@ -51,7 +51,7 @@ use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{Mark, MarkFile};
+use crate::mark::{LogCheckpoint, CheckpointFile};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
@@ -120,7 +120,7 @@ pub enum SnapshotRejection {
     Damaged(&'static str),
     /// The volume has too little space for the file and the rows that it contains.
     #[error("not enough free space on the data volume for the snapshot: {0}")]
-    NoRoom(InsufficientSpace),
+    InsufficientSpace(InsufficientSpace),
 }
 
 impl SnapshotRejection {
@@ -131,10 +131,10 @@ impl SnapshotRejection {
     ) -> Result<SnapshotRejection, StorageError> {
         match error {
             StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
-            StorageError::NoRoom(no_room) => Ok(SnapshotRejection::NoRoom(no_room)),
+            StorageError::InsufficientSpace(no_room) => Ok(SnapshotRejection::InsufficientSpace(no_room)),
             // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
             // without data loss.
-            error if error.is_disk_full() => Ok(SnapshotRejection::NoRoom(InsufficientSpace::disk_full(
+            error if error.is_disk_full() => Ok(SnapshotRejection::InsufficientSpace(InsufficientSpace::disk_full(
                 chunk.meta.size_bytes - chunk.offset,
             ))),
             error => Err(error),
@@ -155,7 +155,7 @@ fn acknowledges_chunk(message: &Message, meta: &SnapshotMeta) -> bool {
 /// State owned by the log writer thread.
 pub(crate) struct WriterState {
     pub(crate) wal: Wal,
-    pub(crate) mark: MarkFile,
+    pub(crate) mark: CheckpointFile,
     pub(crate) boot: Boot,
     /// Term, vote and commit index as stored in the log.
     pub(crate) hard: HardState,
@@ -171,7 +171,7 @@ pub(crate) struct WriterState {
     /// The state tables. They must be durable up to an index before the log is compacted to it.
     pub(crate) tables: Tables,
     pub(crate) space: SpaceMonitor,
-    pub(crate) room: Arc<DiskBudget>,
+    pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) ballast: Ballast,
     pub(crate) lock: Arc<DataDirLock>,
     pub(crate) members_path: std::path::PathBuf,
@@ -280,8 +280,8 @@ fn run(
         metrics.failed.store(1, Ordering::Relaxed);
         complete(WriterEvent::Failed(Arc::new(error)));
         // Keep draining the queue until the handle is dropped, so that it cannot exhaust the memory.
-        for refused in queue {
-            drop(refused);
+        for rejected in queue {
+            drop(rejected);
         }
     }
 }
@@ -302,7 +302,7 @@ struct Writer<'a> {
     /// When the writer last started processing queued writes.
     busy_at: Instant,
     /// Whether the tables were notified of the current idle period.
-    is_resting: bool,
+    is_idle: bool,
     /// When the free disk space was last measured.
     measured_at: Instant,
     /// True if a batch was written after the last measurement of free disk space.
@@ -327,7 +327,7 @@ impl<'a> Writer<'a> {
             marked_at: Instant::now(),
             commit: state.hard.commit,
             busy_at: Instant::now(),
-            is_resting: false,
+            is_idle: false,
             measured_at: Instant::now(),
             must_measure: true,
             state,
@@ -371,7 +371,7 @@ impl<'a> Writer<'a> {
         first: Persist,
         queue: &Receiver<Persist>,
     ) -> Result<(), StorageError> {
-        (self.busy_at, self.is_resting) = (Instant::now(), false);
+        (self.busy_at, self.is_idle) = (Instant::now(), false);
         if self.is_synced_position_current() {
             // Measure the lag of the recorded fsync position from the first write after its last update, not from the
             // start of the preceding idle period.
@@ -384,11 +384,11 @@ impl<'a> Writer<'a> {
         }
         let mut fold = CoalescedWrites::new(&self.state);
         let mut bytes = size_bytes(&first);
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         let mut next = Some(first);
         while let Some(persist) = next {
-            self.add(persist, &mut fold, &mut answers)?;
-            next = if bytes < BATCH_BYTES_MAX && answers.len() < BATCH_PERSISTS_MAX {
+            self.add_to_batch(persist, &mut fold, &mut responses)?;
+            next = if bytes < BATCH_BYTES_MAX && responses.len() < BATCH_PERSISTS_MAX {
                 queue
                     .try_recv()
                     .ok()
@@ -401,11 +401,11 @@ impl<'a> Writer<'a> {
         self.state
             .metrics
             .persists
-            .fetch_add(answers.len() as u64, Ordering::Relaxed);
-        if let Some((token, _)) = answers.last() {
+            .fetch_add(responses.len() as u64, Ordering::Relaxed);
+        if let Some((token, _)) = responses.last() {
             let token = *token;
             let then_send =
-                coalesce_acknowledgements(answers.into_iter().flat_map(|(_, then_send)| then_send));
+                coalesce_acknowledgements(responses.into_iter().flat_map(|(_, then_send)| then_send));
             (self.complete)(WriterEvent::Persisted { token, then_send });
         }
         if self.unmarked_bytes >= SYNCED_POSITION_LAG_BYTES
@@ -416,11 +416,11 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn add(
+    fn add_to_batch(
         &mut self,
         persist: Persist,
         fold: &mut CoalescedWrites,
-        answers: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
+        responses: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
     ) -> Result<(), StorageError> {
         let mut persist = persist;
         if let Some(chunk) = &persist.chunk
@@ -437,7 +437,7 @@ impl<'a> Writer<'a> {
         if let Some(hard) = &persist.hard_state {
             self.commit = self.commit.max(hard.commit);
         }
-        answers.push((persist.token, fold.add(persist, &self.state)?));
+        responses.push((persist.token, fold.add(persist, &self.state)?));
         Ok(())
     }
 
@@ -445,7 +445,7 @@ impl<'a> Writer<'a> {
     /// documentation).
     fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
         if let Some(lower) = self.lowered_synced_position(&fold)? {
-            self.write_mark_file(lower)?;
+            self.write_checkpoint_file(lower)?;
         }
         let is_suspect = fold.is_suspect;
         let hard = HardState {
@@ -455,7 +455,7 @@ impl<'a> Writer<'a> {
         if fold.changes_log || (hard.term, hard.vote) != (self.state.hard.term, self.state.hard.vote) {
             self.commit_batch(fold, hard)?;
         }
-        let mark = *self.state.mark.mark();
+        let mark = *self.state.mark.checkpoint();
         let promised = (mark.term, mark.vote) != (self.state.hard.term, self.state.hard.vote);
         let suspicion = match is_suspect {
             None => mark.suspicion,
@@ -463,9 +463,9 @@ impl<'a> Writer<'a> {
             Some(true) => mark.suspicion.or(Some(self.state.boot)),
         };
         if promised || suspicion != mark.suspicion {
-            self.write_mark_file(Mark {
+            self.write_checkpoint_file(LogCheckpoint {
                 suspicion,
-                ..self.mark_for_log_end()
+                ..self.checkpoint_at_log_end()
             })?;
         }
         Ok(())
@@ -504,7 +504,7 @@ impl<'a> Writer<'a> {
             .metrics
             .record_batch(count, bytes as u64, started.elapsed());
         // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
-        self.state.room.record_written_bytes(2 * bytes as u64);
+        self.state.disk_budget.record_written_bytes(2 * bytes as u64);
         self.check_failpoint(FailPoint::WalCommitted)?;
         self.unmarked_bytes += bytes as u64;
         self.state.hard = hard;
@@ -522,10 +522,10 @@ impl<'a> Writer<'a> {
     }
 
     /// The lower fsync position to record before this batch, if the batch removes entries at or below the recorded one.
-    fn lowered_synced_position(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
-        let mark = *self.state.mark.mark();
+    fn lowered_synced_position(&self, fold: &CoalescedWrites) -> Result<Option<LogCheckpoint>, StorageError> {
+        let mark = *self.state.mark.checkpoint();
         if let Some(snapshot) = fold.reset_to {
-            return Ok(Some(Mark {
+            return Ok(Some(LogCheckpoint {
                 synced: snapshot,
                 snapshot: snapshot.id,
                 ..mark
@@ -540,22 +540,22 @@ impl<'a> Writer<'a> {
             // The remaining log has no entry at that index. It begins at its compaction point, which is durable.
             _ => self.state.base,
         };
-        Ok(Some(Mark { synced, ..mark }))
+        Ok(Some(LogCheckpoint { synced, ..mark }))
     }
 
     /// The contents for the file `mark`, with the current end of the log as the fsync position.
-    fn mark_for_log_end(&self) -> Mark {
+    fn checkpoint_at_log_end(&self) -> LogCheckpoint {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
-        Mark {
+        LogCheckpoint {
             synced: self.state.last,
             term,
             vote,
-            ..*self.state.mark.mark()
+            ..*self.state.mark.checkpoint()
         }
     }
 
     fn is_synced_position_current(&self) -> bool {
-        self.state.mark.mark().synced == self.state.last
+        self.state.mark.checkpoint().synced == self.state.last
     }
 
     fn advance_synced_position(&mut self) -> Result<(), StorageError> {
@@ -563,11 +563,11 @@ impl<'a> Writer<'a> {
             self.marked_at = Instant::now();
             return Ok(());
         }
-        self.write_mark_file(self.mark_for_log_end())
+        self.write_checkpoint_file(self.checkpoint_at_log_end())
     }
 
-    fn write_mark_file(&mut self, mark: Mark) -> Result<(), StorageError> {
-        if mark.suspicion == self.state.mark.mark().suspicion {
+    fn write_checkpoint_file(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
+        if mark.suspicion == self.state.mark.checkpoint().suspicion {
             self.state.mark.write(mark)?;
         } else {
             self.state.mark.write_both_slots(mark)?;
@@ -586,26 +586,26 @@ impl<'a> Writer<'a> {
     fn run_periodic_checks(&mut self) -> Result<(), StorageError> {
         self.report_space();
         if !self.state.lock.is_directory_unchanged() {
-            return Err(StorageError::FolderGone {
+            return Err(StorageError::DirectoryMissing {
                 folder: self.data_dir().to_owned(),
             });
         }
         if let Some(error) = self.cleaner.failure() {
             return Err(error);
         }
-        self.keep_log_open()?;
+        self.reopen_log_if_needed()?;
         self.state
             .snapshots
             .remove_if_older_than_log(self.state.base.id.index);
         let store = self.state.tables.store();
-        store.check()?;
+        store.check_not_failed()?;
         if self.state.space.level() != DiskSpaceLevel::Ample {
             store.flush_to_free_space()?;
         }
         if self.busy_at.elapsed() < IDLE_FLUSH_DELAY {
             return Ok(());
         }
-        if !std::mem::replace(&mut self.is_resting, true) {
+        if !std::mem::replace(&mut self.is_idle, true) {
             store.flush_when_idle();
         }
         if self.has_space_to_flush() {

@@ -5,9 +5,9 @@
 use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Persist, Term};
-use storage::journal::{Database, Scan, scan, scan_journals};
-use storage::mark::{SLOT_BYTES, SLOT_STRIDE, Slots};
-use storage::{Finding, OpenError};
+use storage::journal::{DatabaseKind, JournalScan, scan, scan_journals};
+use storage::mark::{SLOT_BYTES, SLOT_STRIDE, CheckpointSlots};
+use storage::{RecoveryFinding, OpenError};
 
 use crate::support::{
     Node, copy_directory, init_data_dir, newest_journal, open, options, read_without_trailing_zeros,
@@ -25,7 +25,7 @@ struct SampleDataDir {
 
 const ENTRIES: u64 = 12;
 
-fn sample(ids: &[u64], marked: bool) -> SampleDataDir {
+fn sample_data_dir(ids: &[u64], marked: bool) -> SampleDataDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), ids);
     let mut node = Node::open(dir.path());
@@ -68,13 +68,13 @@ fn sample(ids: &[u64], marked: bool) -> SampleDataDir {
 #[derive(Debug, PartialEq)]
 enum OpenOutcome {
     /// All entries are present.
-    Whole,
+    Intact,
     /// The node starts, but does not count towards a quorum.
     Suspect,
     /// The node fails to start, with this error message.
     Refused(String),
     /// Entries were lost silently.
-    Silent { last: u64 },
+    SilentLoss { last: u64 },
 }
 
 impl SampleDataDir {
@@ -104,7 +104,7 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
     let node = Node::start(opened);
     let last = node.recovered.last.index.0;
     if last != ENTRIES + 1 {
-        return OpenOutcome::Silent { last };
+        return OpenOutcome::SilentLoss { last };
     }
     for (n, payload) in node.payloads()[1..].iter().enumerate() {
         assert_eq!(
@@ -114,13 +114,13 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
             n + 2
         );
     }
-    OpenOutcome::Whole
+    OpenOutcome::Intact
 }
 
 /// Tests every kind of corruption of a journal in `wal/`, below the recorded fsync position.
 #[test]
 fn every_kind_of_journal_corruption_makes_node_suspect() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let [first, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
@@ -184,11 +184,11 @@ fn every_kind_of_journal_corruption_makes_node_suspect() {
 /// synced, but corruption within it looks like a write that was never acknowledged. This is the known limitation.
 #[test]
 fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous() {
-    let sample = sample(&[1, 2, 3], false);
+    let sample = sample_data_dir(&[1, 2, 3], false);
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
-    assert_eq!(sample.open_outcome(|_| ()), OpenOutcome::Whole);
+    assert_eq!(sample.open_outcome(|_| ()), OpenOutcome::Intact);
     assert_eq!(
         sample.open_outcome(|b| b[second + 60] ^= 1),
         OpenOutcome::Suspect,
@@ -196,15 +196,15 @@ fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous
     );
     assert_eq!(
         sample.open_outcome(|b| b.truncate(third + 60)),
-        OpenOutcome::Silent { last: 9 }
+        OpenOutcome::SilentLoss { last: 9 }
     );
     assert_eq!(
         sample.open_outcome(|b| b[end - 1] = 0),
-        OpenOutcome::Silent { last: 9 }
+        OpenOutcome::SilentLoss { last: 9 }
     );
     let dir = sample.corrupted_copy(|b| b.truncate(third + 60));
     let opened = open(dir.path()).unwrap();
-    let Some(Finding::TornTail { offset, copy, .. }) = opened.findings.first() else {
+    let Some(RecoveryFinding::TornTail { offset, copy, .. }) = opened.findings.first() else {
         panic!("the cut is told: {:?}", opened.findings)
     };
     assert_eq!(*offset as usize, third);
@@ -222,16 +222,16 @@ fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous
 /// torn write.
 #[test]
 fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
-    let sample = sample(&[1, 2, 3], false);
+    let sample = sample_data_dir(&[1, 2, 3], false);
     for batch in &sample.batches[..3] {
         for bit in 0..64 {
             let outcome = sample.open_outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
             let is_last = *batch == sample.batches[2];
             // In the last batch, the flip either preserves the order or is indistinguishable from a torn
             // write.
-            let limit = is_last && outcome == OpenOutcome::Silent { last: 9 };
+            let limit = is_last && outcome == OpenOutcome::SilentLoss { last: 9 };
             assert!(
-                matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect) || limit,
+                matches!(outcome, OpenOutcome::Intact | OpenOutcome::Suspect) || limit,
                 "batch at {batch}, bit {bit}: {outcome:?}"
             );
         }
@@ -241,7 +241,7 @@ fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
 /// A wrong sequence number in the only batch of a new journal: an intact batch is not a torn write.
 #[test]
 fn out_of_order_batch_after_rotation_is_corruption() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
@@ -249,16 +249,16 @@ fn out_of_order_batch_after_rotation_is_corruption() {
     let dir = temp_dir();
     std::fs::write(dir.path().join("0.jnl"), &bytes[..third]).unwrap();
     std::fs::write(dir.path().join("1.jnl"), &bytes[third..end]).unwrap();
-    assert!(!scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(!scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
     std::fs::write(dir.path().join("1.jnl"), &bytes[second..third]).unwrap();
-    assert!(scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
 }
 
 /// Flips each bit of the journal and runs only the scanner. Each flip is either detected or does not affect the data
 /// read.
 #[test]
 fn scanner_detects_every_journal_bit_flip() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let whole = scan(&bytes);
     assert!(whole.bad.is_none());
@@ -302,12 +302,12 @@ fn scanner_detects_every_journal_bit_flip() {
 /// silently.
 #[test]
 fn bit_flips_below_synced_position_never_lose_data_silently() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for byte in (0..length).step_by(23) {
         let outcome = sample.open_outcome(|bytes| bytes[byte] ^= 1 << (byte % 8));
         assert!(
-            matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect),
+            matches!(outcome, OpenOutcome::Intact | OpenOutcome::Suspect),
             "byte {byte}: {outcome:?}"
         );
     }
@@ -315,7 +315,7 @@ fn bit_flips_below_synced_position_never_lose_data_silently() {
 
 #[test]
 fn zeroed_sector_below_synced_position_is_detected_as_data_loss() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for sector in 0..length.div_ceil(512) {
         let outcome = sample.open_outcome(|bytes| {
@@ -328,7 +328,7 @@ fn zeroed_sector_below_synced_position_is_detected_as_data_loss() {
 
 #[test]
 fn suspected_data_loss_survives_restarts_until_cleared() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
     assert_eq!(since, Some(Boot(2)));
@@ -354,7 +354,7 @@ fn suspected_data_loss_survives_restarts_until_cleared() {
 /// current boot number.
 #[test]
 fn data_loss_detected_by_core_is_persisted() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let mut node = Node::open(sample.dir.path());
     assert_eq!(node.recovered.suspicion, None);
     node.persist(Persist {
@@ -378,7 +378,7 @@ fn data_loss_detected_by_core_is_persisted() {
 /// boot number, so that a leader that was about to clear the old state starts over.
 #[test]
 fn additional_data_loss_renews_suspect_state() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let mut node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, Some(Boot(2)));
@@ -397,7 +397,7 @@ fn additional_data_loss_renews_suspect_state() {
 
 #[test]
 fn suspect_state_survives_one_corrupt_mark_file_slot() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     for slot in 0..2 {
         let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
         assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
@@ -410,7 +410,7 @@ fn suspect_state_survives_one_corrupt_mark_file_slot() {
 
 #[test]
 fn suspected_data_loss_is_persisted_before_truncation() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let second = sample.batches[1];
     let dir = sample.corrupted_copy(|bytes| bytes[second + 60] ^= 1);
     let path = dir.path().to_owned();
@@ -418,7 +418,7 @@ fn suspected_data_loss_is_persisted_before_truncation() {
     let log = seen.clone();
     let faults = storage::fault::Faults::new(move |point| {
         if point == storage::fault::FailPoint::JournalCut {
-            let Slots::Read { mark, .. } = Slots::read(&path.join("mark")).unwrap() else {
+            let CheckpointSlots::Read { mark, .. } = CheckpointSlots::read(&path.join("mark")).unwrap() else {
                 panic!("no mark")
             };
             log.lock().unwrap().push(mark.suspicion);
@@ -437,7 +437,7 @@ fn suspected_data_loss_is_persisted_before_truncation() {
 
 #[test]
 fn suspect_single_node_starts_only_after_accept_loss() {
-    let sample = sample(&[1], true);
+    let sample = sample_data_dir(&[1], true);
     let third = sample.batches[2];
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(third + 60));
     for _ in 0..2 {
@@ -445,7 +445,7 @@ fn suspect_single_node_starts_only_after_accept_loss() {
             panic!("a lone suspect serves")
         };
         assert!(
-            matches!(error, OpenError::LoneSuspect { since: Boot(2), .. }),
+            matches!(error, OpenError::SingleNodeSuspect { since: Boot(2), .. }),
             "{error}"
         );
         assert!(
@@ -454,7 +454,7 @@ fn suspect_single_node_starts_only_after_accept_loss() {
         );
     }
     let seen = storage::recover::inspect(dir.path()).unwrap();
-    assert!(seen.lone);
+    assert!(seen.is_only_voter);
     assert!(seen.to_string().contains("SUSPECT"), "{seen}");
     let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert_eq!(
@@ -469,14 +469,14 @@ fn suspect_single_node_starts_only_after_accept_loss() {
 
 #[test]
 fn single_node_starts_once_newest_log_is_restored() {
-    let sample = sample(&[1], true);
+    let sample = sample_data_dir(&[1], true);
     let third = sample.batches[2];
     let mut whole = Vec::new();
     let dir = sample.corrupted_copy(|bytes| {
         whole.clone_from(bytes);
         bytes.truncate(third);
     });
-    assert!(matches!(open(dir.path()), Err(OpenError::LoneSuspect { .. })));
+    assert!(matches!(open(dir.path()), Err(OpenError::SingleNodeSuspect { .. })));
     write_sparse(&dir.path().join("wal").join(&sample.journal), &whole, 64 << 20);
     let recovered = open(dir.path()).unwrap().recovered;
     assert_eq!((recovered.suspicion, recovered.last.index), (None, Index(13)));
@@ -484,7 +484,7 @@ fn single_node_starts_once_newest_log_is_restored() {
 
 #[test]
 fn single_node_does_not_truncate_corruption_without_operator() {
-    let sample = sample(&[1], true);
+    let sample = sample_data_dir(&[1], true);
     let second = sample.batches[1];
     let dir = sample.corrupted_copy(|bytes| bytes[second + 60] ^= 1);
     let before = read_without_trailing_zeros(&dir.path().join("wal").join(&sample.journal));
@@ -501,7 +501,7 @@ fn single_node_does_not_truncate_corruption_without_operator() {
 
 #[test]
 fn force_single_makes_member_only_voter_of_new_cluster() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
     let report = storage::recover::force_single_node(
@@ -607,9 +607,9 @@ fn every_bit_flip_in_mark_file_is_detected() {
     init_data_dir(dir.path(), &[1, 2, 3]);
     Node::open(dir.path()).close();
     let good = std::fs::read(dir.path().join("mark")).unwrap();
-    let Slots::Read {
+    let CheckpointSlots::Read {
         mark, one_bad: false, ..
-    } = Slots::parse(&good)
+    } = CheckpointSlots::parse(&good)
     else {
         panic!("two good slots")
     };
@@ -617,11 +617,11 @@ fn every_bit_flip_in_mark_file_is_detected() {
         for bit in 0..SLOT_BYTES * 8 {
             let mut bytes = good.clone();
             bytes[slot * SLOT_STRIDE as usize + bit / 8] ^= 1 << (bit % 8);
-            let Slots::Read {
+            let CheckpointSlots::Read {
                 mark: found,
                 one_bad: true,
                 ..
-            } = Slots::parse(&bytes)
+            } = CheckpointSlots::parse(&bytes)
             else {
                 panic!("slot {slot} bit {bit} passed")
             };
@@ -632,7 +632,7 @@ fn every_bit_flip_in_mark_file_is_detected() {
 
 #[test]
 fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
-    let sample = sample(&[1, 2, 3], false);
+    let sample = sample_data_dir(&[1, 2, 3], false);
     let third = sample.batches[2];
     let spoil = |dir: &Path| {
         let mut bytes = std::fs::read(dir.join("mark")).unwrap();
@@ -643,7 +643,7 @@ fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
     spoil(dir.path());
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.suspicion, None);
-    assert!(opened.findings.contains(&Finding::MarkSlot));
+    assert!(opened.findings.contains(&RecoveryFinding::MarkSlot));
     drop(opened);
     assert!(
         open(dir.path()).unwrap().findings.is_empty(),
@@ -662,7 +662,7 @@ fn missing_mark_file_makes_member_suspect_and_stops_single_node() {
             |path: &Path| std::fs::remove_file(path),
             |path: &Path| std::fs::write(path, [0; 8192]),
         ] {
-            let sample = sample(ids, true);
+            let sample = sample_data_dir(ids, true);
             lose(&sample.dir.path().join("mark")).unwrap();
             if ids.len() == 1 {
                 let error = open(sample.dir.path()).err().expect("it may have lost its end");
@@ -687,8 +687,8 @@ fn conflicting_votes_in_one_term_are_rejected() {
     copy_directory(dir.path(), copy.path());
     node.close();
     // Use the file `mark`, with its vote, from a different history of the same node.
-    let slots = Slots::read(&copy.path().join("mark")).unwrap();
-    let Slots::Read {
+    let slots = CheckpointSlots::read(&copy.path().join("mark")).unwrap();
+    let CheckpointSlots::Read {
         mut mark, sequence, ..
     } = slots
     else {
@@ -705,14 +705,14 @@ fn conflicting_votes_in_one_term_are_rejected() {
         panic!("two votes")
     };
     assert!(
-        matches!(error, OpenError::TwoVotes { term: Term(4), .. }),
+        matches!(error, OpenError::ConflictingVotes { term: Term(4), .. }),
         "{error}"
     );
 }
 
 #[test]
 fn log_truncated_below_applied_position_is_reset_and_suspect() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let node = Node::open(sample.dir.path());
     node.apply_through_index(13);
     node.tables.sync().unwrap();
@@ -743,7 +743,7 @@ fn log_truncated_below_applied_position_is_reset_and_suspect() {
 #[test]
 fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     // `wal/` is missing: the node is suspect, and the log starts at the applied position.
-    let sample_a = sample(&[1, 2, 3], true);
+    let sample_a = sample_data_dir(&[1, 2, 3], true);
     let node = Node::open(sample_a.dir.path());
     node.apply_through_index(8);
     node.tables.sync().unwrap();
@@ -754,7 +754,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     assert_eq!(opened.recovered.last.index, Index(8));
     drop(opened);
     // `state/` is missing, but the log is complete: the log is replayed, and the node is not suspect.
-    let sample_b = sample(&[1, 2, 3], true);
+    let sample_b = sample_data_dir(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_b.dir.path().join("state")).unwrap();
     let opened = open(sample_b.dir.path()).unwrap();
     assert_eq!(
@@ -763,7 +763,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     );
     drop(opened);
     // A fjall manifest is missing: however fjall handles that, the loss must not be silent.
-    let sample_c = sample(&[1, 2, 3], true);
+    let sample_c = sample_data_dir(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_c.dir.path().join("wal/keyspaces/0")).unwrap();
     assert_eq!(open_outcome(sample_c.dir.path()), OpenOutcome::Suspect);
 }
@@ -774,23 +774,23 @@ fn missing_journal_is_corruption() {
     for number in [3, 5] {
         std::fs::write(dir.path().join(format!("{number}.jnl")), []).unwrap();
     }
-    assert!(scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
     std::fs::write(dir.path().join("4.jnl"), []).unwrap();
-    assert!(!scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(!scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
 }
 
 #[test]
 fn corrupt_sealed_journal_is_detected_in_both_databases() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let dir = temp_dir();
     std::fs::write(dir.path().join("0.jnl"), &bytes[..bytes.len() - 3]).unwrap();
     let newest = |database| scan_journals(dir.path(), database).unwrap();
-    assert!(!newest(Database::Wal).is_damaged());
-    assert!(!newest(Database::State).is_damaged());
+    assert!(!newest(DatabaseKind::Wal).is_damaged());
+    assert!(!newest(DatabaseKind::State).is_damaged());
     std::fs::write(dir.path().join("1.jnl"), []).unwrap();
-    assert!(newest(Database::Wal).is_damaged());
-    assert!(newest(Database::State).is_damaged());
+    assert!(newest(DatabaseKind::Wal).is_damaged());
+    assert!(newest(DatabaseKind::State).is_damaged());
 }
 
 #[test]
@@ -803,7 +803,7 @@ fn scanner_terminates_on_arbitrary_input() {
         let bytes: Vec<u8> = (0..length)
             .map(|_| [0, 1, 1, 2, 3, 4, 255][random.random_range(0..7)])
             .collect();
-        let Scan { valid_bytes, .. } = scan(&bytes);
+        let JournalScan { valid_bytes, .. } = scan(&bytes);
         assert!(valid_bytes <= length as u64, "seed {seed} round {round}");
     }
     // Nested start markers: the worst case for a search at every offset.

@@ -31,31 +31,31 @@ struct AcknowledgedState {
 struct CrashImage {
     point: FailPoint,
     dir: PathBuf,
-    promise: AcknowledgedState,
+    acknowledged: AcknowledgedState,
 }
 
 /// Copies the data directory at each failpoint.
 struct CrashImageRecorder {
     source: PathBuf,
-    album: PathBuf,
-    promise: Arc<Mutex<AcknowledgedState>>,
+    images_dir: PathBuf,
+    acknowledged: Arc<Mutex<AcknowledgedState>>,
     images: Arc<Mutex<Vec<CrashImage>>>,
 }
 
 impl CrashImageRecorder {
     fn new(source: &Path, album: &Path) -> CrashImageRecorder {
-        let (promise, images) = Default::default();
+        let (acknowledged, images) = Default::default();
         CrashImageRecorder {
             source: source.to_owned(),
-            album: album.to_owned(),
-            promise,
+            images_dir: album.to_owned(),
+            acknowledged,
             images,
         }
     }
 
     fn faults(&self) -> Faults {
-        let (source, album) = (self.source.clone(), self.album.clone());
-        let (promise, images) = (self.promise.clone(), self.images.clone());
+        let (source, album) = (self.source.clone(), self.images_dir.clone());
+        let (promise, images) = (self.acknowledged.clone(), self.images.clone());
         Faults::new(move |point| {
             let mut images = images.lock().unwrap();
             let dir = album.join(images.len().to_string());
@@ -63,14 +63,14 @@ impl CrashImageRecorder {
             images.push(CrashImage {
                 point,
                 dir,
-                promise: promise.lock().unwrap().clone(),
+                acknowledged: promise.lock().unwrap().clone(),
             });
             Ok(())
         })
     }
 
     fn update_acknowledged(&self, change: impl FnOnce(&mut AcknowledgedState)) {
-        change(&mut self.promise.lock().unwrap());
+        change(&mut self.acknowledged.lock().unwrap());
     }
 }
 
@@ -83,8 +83,8 @@ fn check_crash_image(image: &CrashImage, name: &str) {
         assert_eq!(opened.recovered.suspicion, None, "{name}: {:?}", opened.findings);
         let node = Node::start(opened);
         let first = node.reader.first_index().0;
-        for (index, payload) in &image.promise.entries {
-            let may_be_cut = image.promise.truncating_from.is_some_and(|from| *index >= from);
+        for (index, payload) in &image.acknowledged.entries {
+            let may_be_cut = image.acknowledged.truncating_from.is_some_and(|from| *index >= from);
             if *index < first || may_be_cut {
                 continue;
             }
@@ -93,7 +93,7 @@ fn check_crash_image(image: &CrashImage, name: &str) {
             assert_eq!(entries[0].payload, payload, "{name}: entry {index}");
         }
         let hard_state = node.recovered.hard_state;
-        let (term, vote) = image.promise.vote;
+        let (term, vote) = image.acknowledged.vote;
         assert!(hard_state.term >= Term(term), "{name}: the term went back");
         if hard_state.term == Term(term) && vote.is_some() {
             assert_eq!(hard_state.vote, vote.map(NodeId), "{name}: the vote is forgotten");
@@ -159,11 +159,11 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     })
     .unwrap();
     node.apply_through_index(4);
-    let made = node
+    let created = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
         .unwrap();
-    assert_eq!(made.last.index, Index(4));
+    assert_eq!(created.last.index, Index(4));
     node.tables.sync().unwrap();
     let compact_to = Some(node.log_position(3));
     node.persist(Persist {
@@ -254,7 +254,7 @@ fn check_torn_writes(before: &CrashImage, after: &CrashImage, scratch: &Path) ->
         let image = CrashImage {
             point: after.point,
             dir: scratch.to_owned(),
-            promise: before.promise.clone(),
+            acknowledged: before.acknowledged.clone(),
         };
         check_crash_image(&image, &name);
     }
@@ -377,7 +377,7 @@ fn initialization_survives_crash_at_every_step() {
                     .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
                     .unwrap();
             }
-            storage::InitStage::Begun { incarnation, .. } => {
+            storage::InitStage::Started { incarnation, .. } => {
                 assert_eq!(incarnation, crate::support::INCARNATION);
                 directory
                     .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
@@ -462,7 +462,7 @@ fn both_copies_of_vote_are_durable_before_sending() {
     copy_directory(dir.path(), &album.path().join("answered"));
     node.close();
     let answered = album.path().join("answered");
-    let Ok(storage::mark::Slots::Read { mark, .. }) = storage::mark::Slots::read(&answered.join("mark"))
+    let Ok(storage::mark::CheckpointSlots::Read { mark, .. }) = storage::mark::CheckpointSlots::read(&answered.join("mark"))
     else {
         panic!("no mark");
     };

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, LogBase, NodeId, Persist, Term};
 use storage::codec::{CodecError, HEADER_BYTES, decode, decode_slice, encode};
-use storage::mark::{Mark, decode_slot, encode_slot};
+use storage::mark::{LogCheckpoint, decode_slot, encode_slot};
 use storage::{ClusterId, InitStage, Table};
 
 use crate::support::{Node, init_data_dir, members, read_sparse, temp_dir, write_sparse};
@@ -20,7 +20,7 @@ fn entry(payload: &'static [u8]) -> Entry {
         term: Term(3),
         index: Index(0x0102),
     };
-    Entry::seal(
+    Entry::with_checksum(
         id,
         EntryKind::Command,
         Bytes::from_static(payload),
@@ -78,7 +78,7 @@ fn every_record_bit_flip_and_truncation_is_detected() {
 
 #[test]
 fn mark_slot_matches_golden_bytes() {
-    let mark = Mark {
+    let mark = LogCheckpoint {
         cluster_id: Some(ClusterId(0x11)),
         node_id: NodeId(2),
         incarnation: raft::Incarnation(3),
@@ -284,8 +284,8 @@ fn scanner_parses_fjall_journals() {
     let dir = temp_dir();
     write_fixture_directory(dir.path());
     for (name, database) in [
-        ("wal", storage::journal::Database::Wal),
-        ("state", storage::journal::Database::State),
+        ("wal", storage::journal::DatabaseKind::Wal),
+        ("state", storage::journal::DatabaseKind::State),
     ] {
         let scan = storage::journal::scan_journals(&dir.path().join(name), database).unwrap();
         assert!(

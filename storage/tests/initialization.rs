@@ -11,7 +11,7 @@ fn bootstrap_and_joining_nodes_initialize_directories() {
     let mut directory = DataDir::open(dir.path()).unwrap();
     assert_eq!(directory.stage().unwrap(), InitStage::Empty);
     directory.begin_init(NodeId(2), INCARNATION, None).unwrap();
-    let started = InitStage::Begun {
+    let started = InitStage::Started {
         node_id: NodeId(2),
         incarnation: INCARNATION,
         cluster_id: None,
@@ -110,7 +110,7 @@ fn r_nacos_directory_is_left_untouched() {
         let Err(error) = DataDir::open(dir.path()) else {
             panic!("{name} was not recognised")
         };
-        assert!(matches!(error, OpenError::ForeignFolder { .. }), "{error}");
+        assert!(matches!(error, OpenError::ForeignDirectory { .. }), "{error}");
         assert!(error.to_string().contains("RNACOS_DATA_DIR"), "{error}");
         assert_eq!(
             std::fs::read_dir(dir.path()).unwrap().count(),
@@ -200,7 +200,7 @@ fn missing_format_file_is_recreated() {
         InitStage::Formed
     );
     let node = Node::open(dir.path());
-    assert!(node.findings.contains(&storage::Finding::FormatRestored));
+    assert!(node.findings.contains(&storage::RecoveryFinding::FormatRestored));
     assert_eq!(node.recovered.last.index.0, 2);
     node.close();
     assert!(dir.path().join("FORMAT").is_file());

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use raft::{Checksum, Index, LogBase};
-use storage::{Finding, Table};
+use storage::{RecoveryFinding, Table};
 
 use crate::support::{Node, init_data_dir, newest_journal, open, read_sparse, temp_dir};
 
@@ -76,7 +76,7 @@ fn corrupt_older_log_journal_makes_node_suspect_and_ends_log() {
     assert!(
         node.findings
             .iter()
-            .any(|finding| matches!(finding, Finding::Damage { .. }))
+            .any(|finding| matches!(finding, RecoveryFinding::Damage { .. }))
     );
     // The rows were synced up to 6, so the log is reset to that index. No entry after the hole is used.
     assert_eq!(node.recovered.base.id.index, Index(6));
@@ -95,7 +95,7 @@ fn state_with_corrupt_older_journal_is_quarantined_and_rebuilt() {
     assert!(
         node.findings
             .iter()
-            .any(|finding| matches!(finding, Finding::StateMoved { .. }))
+            .any(|finding| matches!(finding, RecoveryFinding::StateMoved { .. }))
     );
     assert_eq!(
         (node.recovered.applied, node.recovered.last.index),
@@ -203,8 +203,8 @@ fn corrupt_manifest_is_detected_before_fjall_reads_it() {
                     let opened = open(copy.path()).unwrap();
                     let place = format!("{}/{file}, byte {byte}", directory.display());
                     assert_eq!(opened.recovered.suspicion.is_some(), is_suspect, "{place}");
-                    let moved = |finding: &Finding| {
-                        matches!(finding, Finding::LogMoved { .. } | Finding::StateMoved { .. })
+                    let moved = |finding: &RecoveryFinding| {
+                        matches!(finding, RecoveryFinding::LogMoved { .. } | RecoveryFinding::StateMoved { .. })
                     };
                     assert!(opened.findings.iter().any(moved), "{place}");
                 }

@@ -86,7 +86,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
     assert_eq!(read(2, 6, 330).unwrap(), [2, 3], "164 bytes each");
     assert_eq!(read(3, 6, 1).unwrap(), [3], "at least one");
     assert!(
-        matches!(read(6, 9, usize::MAX), Err(ReadError::Gone { .. })),
+        matches!(read(6, 9, usize::MAX), Err(ReadError::Compacted { .. })),
         "not there yet"
     );
     node.apply_through_index(3);
@@ -104,7 +104,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
     let gone = node.reader.entries(Index(3)..Index(5), usize::MAX);
     assert!(matches!(
         gone,
-        Err(ReadError::Gone {
+        Err(ReadError::Compacted {
             asked: Index(3),
             first: Index(4)
         })

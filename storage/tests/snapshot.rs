@@ -352,25 +352,25 @@ fn corrupt_incoming_snapshot_is_rejected_and_retry_succeeds() {
     let here = answer(Body::SnapshotReply(SnapshotReply {
         last: meta.last,
         next_offset: meta.size_bytes,
-        asked: None,
+        chunk_offset: None,
         installed: None,
     }));
     let other = answer(Body::Heartbeat(Heartbeat {
         commit: Index(0),
         round: 1,
-        held: None,
-        everywhere: Index(0),
+        last_acknowledged: None,
+        min_match_index: Index(0),
     }));
     node.submit(Persist {
         chunk: Some(last.clone()),
         then_send: vec![here, other.clone()],
         ..Persist::default()
     });
-    let refused = node.wait_for_completion(|completion| match completion {
+    let rejected = node.wait_for_completion(|completion| match completion {
         WriterEvent::SnapshotRefused { meta, .. } => Some(meta),
         _ => None,
     });
-    assert_eq!(refused, meta);
+    assert_eq!(rejected, meta);
     let sent = node.wait_for_completion(|completion| match completion {
         WriterEvent::Persisted { then_send, .. } => Some(then_send),
         _ => None,

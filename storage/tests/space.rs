@@ -170,7 +170,7 @@ fn flush_that_fills_volume_is_cleaned_up_and_retried() {
     });
     let mut node = Node::open_with_faults(dir.path(), faults);
     (0..20).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
-    assert!(matches!(node.tables.sync(), Err(StorageError::NoRoom(_))));
+    assert!(matches!(node.tables.sync(), Err(StorageError::InsufficientSpace(_))));
     wait_until("the unfinished table is gone", || {
         allocated_bytes(&dir.path().join("state")) < MIB
     });
@@ -213,23 +213,23 @@ fn snapshot_without_space_is_neither_created_nor_received() {
             chunk: Some(chunk(offset)),
             ..Persist::default()
         });
-        let refused = small.wait_for_completion(|completion| match completion {
+        let rejected = small.wait_for_completion(|completion| match completion {
             WriterEvent::SnapshotRefused { reason, .. } => Some(reason),
             WriterEvent::Failed(error) => panic!("the node has failed: {error}"),
             _ => None,
         });
         assert_eq!(
-            matches!(refused, SnapshotRejection::NoRoom(_)),
+            matches!(rejected, SnapshotRejection::InsufficientSpace(_)),
             offset == 0,
-            "{refused}"
+            "{rejected}"
         );
     }
     assert_eq!(unfinished_files(other.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut small);
-    let made = node
+    let created = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]));
-    assert!(matches!(made, Err(StorageError::NoRoom(_))), "{made:?}");
+    assert!(matches!(created, Err(StorageError::InsufficientSpace(_))), "{created:?}");
     assert_eq!(unfinished_files(dir.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut node);
 }
@@ -254,12 +254,12 @@ fn removed_data_directory_is_detected() {
             WriterEvent::Failed(error) => Some(error),
             _ => None,
         });
-        assert!(matches!(*error, StorageError::FolderGone { .. }), "{error}");
+        assert!(matches!(*error, StorageError::DirectoryMissing { .. }), "{error}");
     }
 }
 
 /// Stores rows on a volume that other programs then fill. Returns the node and the free bytes that the volume reports.
-fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
+fn node_with_blocked_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
     init_data_dir(dir, &[1]);
     let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
     let reported = Arc::clone(&free_bytes);
@@ -290,8 +290,8 @@ fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>)
 fn delete_until_rejected(node: &mut Node) -> u64 {
     for row in 0..255 {
         apply(node, row, None);
-        if let Err(refused) = node.tables.sync() {
-            assert!(matches!(refused, StorageError::NoRoom(_)), "{refused}");
+        if let Err(rejected) = node.tables.sync() {
+            assert!(matches!(rejected, StorageError::InsufficientSpace(_)), "{rejected}");
             return row + 1;
         }
     }
@@ -311,7 +311,7 @@ fn assert_rows_stored(node: Node, dir: &Path, rows: u64) {
 #[test]
 fn blocked_merge_resumes_when_space_is_added() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 400);
+    let (mut node, free_bytes) = node_with_blocked_merge(dir.path(), 400);
     let deleted = delete_until_rejected(&mut node);
     free_bytes.store(10_000 * MIB, Ordering::SeqCst);
     assert_rows_stored(node, dir.path(), 400 - deleted);
@@ -320,7 +320,7 @@ fn blocked_merge_resumes_when_space_is_added() {
 #[test]
 fn blocked_merge_resumes_after_enough_deletions() {
     let dir = temp_dir();
-    let (mut node, _) = rows_without_space_for_merge(dir.path(), 400);
+    let (mut node, _) = node_with_blocked_merge(dir.path(), 400);
     for row in delete_until_rejected(&mut node)..390 {
         apply(&mut node, row, None);
     }
@@ -332,7 +332,7 @@ fn blocked_merge_resumes_after_enough_deletions() {
 #[test]
 fn slow_deletions_are_stored_once_merge_fits() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 100);
+    let (mut node, free_bytes) = node_with_blocked_merge(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated_bytes(&state);
     // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.

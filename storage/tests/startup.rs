@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use raft::{Index, Persist};
 use storage::recover::{accept_loss, inspect, is_data_intact, unquarantine};
-use storage::{DataDir, Finding, OpenError, Options, Table};
+use storage::{DataDir, RecoveryFinding, OpenError, Options, Table};
 
 use crate::support::{
     CLUSTER, INCARNATION, NODE, Node, copy_directory, incompressible_bytes, init_data_dir, members, open,
@@ -136,7 +136,7 @@ fn single_node_starts_once_missing_file_is_restored() {
         let (path, kept) = (dir.path().join(name), dir.path().join("kept"));
         std::fs::rename(&path, &kept).unwrap();
         let error = open(dir.path()).err().expect(name);
-        assert!(matches!(error, OpenError::LoneDamaged { .. }), "{error}");
+        assert!(matches!(error, OpenError::SingleNodeCorrupt { .. }), "{error}");
         std::fs::rename(&kept, &path).unwrap();
         assert_eq!(readable_rows(&open(dir.path()).unwrap().tables), ROWS + 1);
     }
@@ -217,7 +217,7 @@ fn complete_log_rebuilds_state_with_bit_flip() {
     assert_eq!(inspect(dir.path()).unwrap().damage.len(), 1);
     let opened = open(dir.path()).unwrap();
     assert!(
-        matches!(opened.findings[..], [Finding::StateMoved { .. }]),
+        matches!(opened.findings[..], [RecoveryFinding::StateMoved { .. }]),
         "{:?}",
         opened.findings
     );
@@ -258,12 +258,12 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
         storage::StateLayout::default(),
     )
     .unwrap_err();
-    assert!(matches!(unknown, OpenError::NotAside { .. }), "{unknown}");
+    assert!(matches!(unknown, OpenError::NotQuarantined { .. }), "{unknown}");
     let damaged = unquarantine(dir.path(), &[], storage::StateLayout::default()).unwrap_err();
-    assert!(matches!(damaged, OpenError::AsideDamaged { .. }), "{damaged}");
+    assert!(matches!(damaged, OpenError::QuarantineCorrupt { .. }), "{damaged}");
     let back = unquarantine(
         dir.path(),
-        &inspect(dir.path()).unwrap().aside,
+        &inspect(dir.path()).unwrap().quarantined_names,
         storage::StateLayout::default(),
     )
     .unwrap();
@@ -272,7 +272,7 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
         (back.recovery.applied, back.recovery.last.index),
         (Index(ROWS + 1), Index(ROWS + 1))
     );
-    assert_eq!(inspect(dir.path()).unwrap().aside.len(), 2);
+    assert_eq!(inspect(dir.path()).unwrap().quarantined_names.len(), 2);
 }
 
 #[test]
@@ -292,7 +292,7 @@ fn log_of_earlier_incarnation_is_restored_with_advice() {
     }
     let back = unquarantine(dir.path(), &[], storage::StateLayout::default()).unwrap();
     assert!(
-        back.is_stranger && back.to_string().contains("force-single"),
+        back.is_earlier_incarnation && back.to_string().contains("force-single"),
         "{back}"
     );
 }
@@ -304,27 +304,27 @@ fn single_node_runs_with_bit_flip_and_can_discard_only_that_block() {
     let readable = readable_rows(&open(dir.path()).unwrap().tables);
     assert!((1..ROWS).contains(&readable));
     assert!(!is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
-    let refused = accept_loss(
+    let rejected = accept_loss(
         dir.path(),
         storage::StateLayout {
-            dispensable: &[(Table(2), "others")],
+            discardable: &[(Table(2), "others")],
             membership: None,
         },
     )
     .unwrap_err();
-    assert!(matches!(refused, OpenError::NoSalvage { table: 1 }), "{refused}");
-    assert!(inspect(dir.path()).unwrap().aside.is_empty());
+    assert!(matches!(rejected, OpenError::NoSalvage { table: 1 }), "{rejected}");
+    assert!(inspect(dir.path()).unwrap().quarantined_names.is_empty());
 
     let report = accept_loss(
         dir.path(),
         storage::StateLayout {
-            dispensable: &[(Table(1), "rows")],
+            discardable: &[(Table(1), "rows")],
             membership: None,
         },
     )
     .unwrap();
     assert!(
-        matches!(report.findings[0], Finding::RowsLost { table: "rows", .. }),
+        matches!(report.findings[0], RecoveryFinding::RowsLost { table: "rows", .. }),
         "{report}"
     );
     assert!(is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
@@ -366,7 +366,7 @@ fn corrupt_log_table_below_applied_position_loses_nothing() {
     flip_middle_bit(tables.iter().min_by_key(number).unwrap());
     let node = Node::open(dir.path());
     assert!(
-        matches!(node.findings[..], [Finding::LogMoved { .. }]),
+        matches!(node.findings[..], [RecoveryFinding::LogMoved { .. }]),
         "{:?}",
         node.findings
     );

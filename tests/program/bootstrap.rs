@@ -89,11 +89,11 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
             "is waiting for these nodes in RNACOS_RAFT_MEMBERS: 127.0.0.1:",
         ),
     ] {
-        let answer = others[0].send_request("GET", path);
+        let response = others[0].send_request("GET", path);
         assert!(
-            answer.status == status && answer.body.contains(part),
+            response.status == status && response.body.contains(part),
             "{path}: {}",
-            answer.body
+            response.body
         );
     }
     let is_formed = |number: usize| place(number).join("db/FORMAT").exists();
@@ -143,8 +143,8 @@ fn nodes_joining_first_node_form_cluster_on_ipv6() {
         program
     };
     let of = |id: usize| program(id, ports[id - 1], ports[0].1);
-    let refused = output(&mut program(2, ports[1], ports[1].1));
-    let said = String::from_utf8_lossy(&refused.stderr);
+    let rejected = output(&mut program(2, ports[1], ports[1].1));
+    let said = String::from_utf8_lossy(&rejected.stderr);
     assert!(
         said.contains("own address") && said.contains("RNACOS_RAFT_MEMBERS"),
         "{said}"

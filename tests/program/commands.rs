@@ -393,8 +393,8 @@ fn healthy_node_accepts_first_administrator_login() {
     let (node, _) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir, &["health", "--wait", "30"]);
     let login = "/nacos/v3/auth/user/login?username=nacos&password=long-enough-1";
-    let answer = node.send_request("POST", login).body;
-    assert!(answer.contains(r#""globalAdmin":true"#), "{answer}");
+    let response = node.send_request("POST", login).body;
+    assert!(response.contains(r#""globalAdmin":true"#), "{response}");
     node.stop();
 }
 

@@ -28,29 +28,29 @@ const SOURCE_NAMESPACE: &str = "source";
 #[derive(Default)]
 struct ResultTable {
     cells: Vec<(StoredKind, &'static str, String)>,
-    wrong: Vec<String>,
+    mismatches: Vec<String>,
     /// The output of the copy commands.
     reports: String,
 }
 
 impl ResultTable {
-    fn add(&mut self, kind: StoredKind, way: &'static str, cell: &str, is_right: bool) {
-        if !is_right {
-            self.wrong.push(format!("{}, {way}: {cell}", kind.name()));
+    fn add(&mut self, kind: StoredKind, way: &'static str, cell: &str, is_correct: bool) {
+        if !is_correct {
+            self.mismatches.push(format!("{}, {way}: {cell}", kind.name()));
         }
         self.cells.push((kind, way, cell.to_owned()));
     }
 
-    /// Adds a response that must be a success or, if `refusal` is given, a rejection that contains that word.
+    /// Adds a response that must be a success or, if `rejection` is given, a rejection that contains that word.
     fn add_response(
         &mut self,
         kind: StoredKind,
         way: &'static str,
         answered: &RequestResult,
-        refusal: Option<&str>,
+        rejection: Option<&str>,
     ) {
-        match (answered, refusal) {
-            (Ok(_), _) => self.add(kind, way, "done", refusal.is_none()),
+        match (answered, rejection) {
+            (Ok(_), _) => self.add(kind, way, "done", rejection.is_none()),
             (Err(text), Some(word)) if text.contains(word) => self.add(kind, way, "refused", true),
             (Err(text), _) => self.add(kind, way, text, false),
         }
@@ -58,9 +58,9 @@ impl ResultTable {
 
     fn check(mut self, file: &str) {
         assert!(
-            self.wrong.is_empty(),
+            self.mismatches.is_empty(),
             "these contradict the list of kinds:\n{}\n{}",
-            self.wrong.join("\n"),
+            self.mismatches.join("\n"),
             self.reports
         );
         self.cells.sort_by_key(|(kind, ..)| *kind);
@@ -114,17 +114,17 @@ async fn newest_audit_rows(site: &SampleServer) -> Vec<(u64, String)> {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_kind_requires_permission_and_is_audited() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
-    let stranger = create_user(&site.door, &site.admin, "stranger", "other:*:*", "rw").await;
-    let member = create_user(&site.door, &site.admin, "member", "source:*:*", "rw").await;
+    let stranger = create_user(&site.server, &site.admin, "stranger", "other:*:*", "rw").await;
+    let member = create_user(&site.server, &site.admin, "member", "source:*:*", "rw").await;
     for thing in sample_objects("second") {
         let (kind, Some(write)) = (thing.kind, sample(thing.kind).write) else {
             continue;
         };
-        let refused = site.send_sample_request(&stranger, write, thing).await;
+        let rejected = site.send_sample_request(&stranger, write, thing).await;
         table.add_response(
             kind,
             "write without the permission",
-            &refused,
+            &rejected,
             Some("authorization failed"),
         );
         if kind == StoredKind::ApprovalRule {
@@ -154,12 +154,12 @@ async fn each_kind_requires_permission_and_is_audited() {
             .filter(|(number, _)| *number > newest);
         let actions: BTreeSet<_> = rows.map(|(_, action)| action).collect();
         let is_listed = |name: &String| kind.audit_actions().iter().any(|action| action.name() == name);
-        let is_right = actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
+        let is_correct = actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
         let cell = actions.into_iter().reduce(|all, one| format!("{all}, {one}"));
-        table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_right);
+        table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_correct);
     }
     table.check("kinds_rights.txt");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -199,15 +199,15 @@ async fn approval_rules_apply_to_covered_kinds() {
             let (kind, sample) = (thing.kind, sample(thing.kind));
             let is_covered = kind.approval_scope() == ApprovalScope::Yes
                 || (kind.approval_scope() == ApprovalScope::IfNamed && is_named);
-            let refusal = is_covered.then_some("must approve");
+            let rejection = is_covered.then_some("must approve");
             if let Some(write) = sample.write {
                 // A namespace can be renamed.
-                let refusal = refusal.filter(|_| kind != StoredKind::Namespace);
+                let rejection = rejection.filter(|_| kind != StoredKind::Namespace);
                 table.add_response(
                     kind,
                     on_write,
                     &site.send_sample_request(&site.admin, write, thing).await,
-                    refusal,
+                    rejection,
                 );
             }
             if let Some(remove) = sample.remove {
@@ -219,7 +219,7 @@ async fn approval_rules_apply_to_covered_kinds() {
                     kind,
                     on_removal,
                     &site.send_sample_request(&site.admin, remove, first).await,
-                    refusal,
+                    rejection,
                 );
                 assert!(
                     !is_covered || kind == StoredKind::Namespace || site.has_object(first).await,
@@ -227,7 +227,7 @@ async fn approval_rules_apply_to_covered_kinds() {
                 );
             }
         }
-        site.door.close().await;
+        site.server.close().await;
     }
     table.check("kinds_rules.txt");
 }
@@ -236,8 +236,8 @@ async fn approval_rules_apply_to_covered_kinds() {
 async fn full_disk_rejects_writes_and_accepts_deletions() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
     site.add_namespace("spare").await;
-    let dir = Arc::clone(&site.folder);
-    site.door.close().await;
+    let dir = Arc::clone(&site.dir);
+    site.server.close().await;
     let free = storage::statvfs(dir.path())().expect("the volume").free_bytes;
     let site =
         SampleServer::start_in_directory(dir, &[("RNACOS_DISK_RESERVE", &(2 * free).to_string())]).await;
@@ -279,11 +279,11 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
             "{} is still there",
             thing.name()
         );
-        let refusal = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
-        table.add_response(thing.kind, "remove on a full disk", &answered, refusal);
+        let rejection = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
+        table.add_response(thing.kind, "remove on a full disk", &answered, rejection);
     }
     table.check("kinds_disk.txt");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -333,7 +333,7 @@ async fn backups_contain_declared_kinds() {
         );
     }
     table.check("kinds_backups.txt");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 /// Records what a copy command did with each kind. `report` is the command's complete output.
@@ -431,7 +431,7 @@ async fn copy_commands_copy_or_report_each_kind() {
             &exported.or(imported).expect("a report"),
         )
         .await;
-        target.door.close().await;
+        target.server.close().await;
     }
 
     let target = SampleServer::open().await;
@@ -462,7 +462,7 @@ async fn copy_commands_copy_or_report_each_kind() {
         &report,
     )
     .await;
-    target.door.close().await;
+    target.server.close().await;
 
     let report = source
         .run_cli(
@@ -512,5 +512,5 @@ async fn copy_commands_copy_or_report_each_kind() {
     .await;
 
     table.check("kinds_copiers.txt");
-    source.door.close().await;
+    source.server.close().await;
 }

@@ -45,14 +45,14 @@ fn start(dir: &Path, http: u16) -> Node {
 }
 
 fn login(node: &Node, who: &str) -> Option<String> {
-    let answer = node.send_request("POST", &format!("/nacos/v1/auth/login?{who}"));
-    let token: Value = serde_json::from_str(&answer.body).ok()?;
+    let response = node.send_request("POST", &format!("/nacos/v1/auth/login?{who}"));
+    let token: Value = serde_json::from_str(&response.body).ok()?;
     token["accessToken"].as_str().map(str::to_owned)
 }
 
 fn send_change_request(node: &Node, token: &str, method: &str, target: &str) {
-    let answer = node.send_request_with_token(token, method, &format!("/nacos{target}"));
-    assert_eq!(answer.status, 200, "{method} {target}: {}", answer.body);
+    let response = node.send_request_with_token(token, method, &format!("/nacos{target}"));
+    assert_eq!(response.status, 200, "{method} {target}: {}", response.body);
 }
 
 /// Creates a user who may read everything, and logs in.
@@ -76,13 +76,13 @@ fn create_reader_and_log_in(node: &Node, admin: &str) -> String {
 /// Whether the token is accepted. A valid token gets 404, because the config does not exist.
 fn is_token_accepted(node: &Node, token: &str) -> bool {
     wait_until_blocking("the login is checked", || {
-        let answer = node.send_request_with_token(token, "GET", CONFIG_PATH);
-        match answer.status {
+        let response = node.send_request_with_token(token, "GET", CONFIG_PATH);
+        match response.status {
             404 => Some(true),
             403 => Some(false),
             // A restored cluster must generate its signing secret first.
             503 => None,
-            status => panic!("{status}: {}", answer.body),
+            status => panic!("{status}: {}", response.body),
         }
     })
 }

@@ -19,9 +19,9 @@ fn request_target(path: &str, fields: &[(&str, &str)]) -> String {
 }
 
 fn read(node: &Node, path: &str, fields: &[(&str, &str)]) -> Value {
-    let answer = node.send_request("GET", &request_target(path, fields));
-    assert_eq!(answer.status, 200, "{path}: {}", answer.body);
-    serde_json::from_str(&answer.body).expect("JSON")
+    let response = node.send_request("GET", &request_target(path, fields));
+    assert_eq!(response.status, 200, "{path}: {}", response.body);
+    serde_json::from_str(&response.body).expect("JSON")
 }
 
 fn release_mcp_server(node: &Node, name: &str) -> bool {
@@ -34,8 +34,8 @@ fn release_mcp_server(node: &Node, name: &str) -> bool {
         ("serverSpecification", server.as_str()),
         ("toolSpecification", tools.as_str()),
     ];
-    let answer = node.try_send_request("", "POST", &request_target("/v3/admin/ai/mcp", &fields));
-    answer.is_some_and(|answer| answer.status == 200)
+    let response = node.try_send_request("", "POST", &request_target("/v3/admin/ai/mcp", &fields));
+    response.is_some_and(|response| response.status == 200)
 }
 
 fn count_configs(node: &Node, group: &str) -> u64 {

@@ -16,7 +16,7 @@ struct Node {
     /// The log up to the line that was last waited for.
     seen: String,
     http: SocketAddr,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl Node {
@@ -36,7 +36,7 @@ impl Node {
             log,
             seen: String::new(),
             http: SocketAddr::from(([127, 0, 0, 1], 0)),
-            _folder: dir,
+            _dir: dir,
         };
         let line = node.wait_for_log("serving http=");
         let address = line.split("http=").nth(1).and_then(|rest| rest.split(' ').next());
@@ -73,15 +73,15 @@ impl Node {
         let mut socket = self.connect();
         let request = format!("{method} /nacos{target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
         socket.write_all(request.as_bytes()).expect("a request");
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).expect("an answer");
-        answer
+        let mut response = String::new();
+        socket.read_to_string(&mut response).expect("an answer");
+        response
     }
 
     /// Repeats a query until the registry is loaded.
     fn request_when_ready(&self, method: &str, target: &str) -> String {
         wait_until_blocking(target, || {
-            Some(self.send_request(method, target)).filter(|answer| !answer.starts_with("HTTP/1.1 503"))
+            Some(self.send_request(method, target)).filter(|response| !response.starts_with("HTTP/1.1 503"))
         })
     }
 }

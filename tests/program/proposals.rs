@@ -12,7 +12,7 @@ const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 /// A server with the config `a`. rita may read it; will and wanda may write it.
 struct ProposalFixture {
-    door: TestServer,
+    server: TestServer,
     rita: String,
     will: String,
     wanda: String,
@@ -20,15 +20,15 @@ struct ProposalFixture {
 
 impl ProposalFixture {
     async fn open() -> ProposalFixture {
-        let door = server_with_auth().await;
-        let admin = token(&door, "nacos").await;
-        let rita = create_user(&door, &admin, "rita", "public:*:*", "r").await;
-        let will = create_user(&door, &admin, "will", "public:*:*", "rw").await;
-        let wanda = create_user(&door, &admin, "wanda", "public:*:*", "rw").await;
+        let server = server_with_auth().await;
+        let admin = token(&server, "nacos").await;
+        let rita = create_user(&server, &admin, "rita", "public:*:*", "r").await;
+        let will = create_user(&server, &admin, "will", "public:*:*", "rw").await;
+        let wanda = create_user(&server, &admin, "wanda", "public:*:*", "rw").await;
         let config = "dataId=a&group=DEFAULT_GROUP&content=first&desc=about&schema=s";
-        assert_eq!(post(&door, CONFIGS_PATH, config, &admin).await.body, "true");
+        assert_eq!(post(&server, CONFIGS_PATH, config, &admin).await.body, "true");
         ProposalFixture {
-            door,
+            server,
             rita,
             will,
             wanda,
@@ -46,10 +46,10 @@ impl ProposalFixture {
              content-length: {}\r\n\r\n{body}",
             body.len()
         );
-        let answer: Value = serde_json::from_str(&self.door.send_raw(request).await.body).expect("JSON");
-        answer["data"]["id"]
+        let response: Value = serde_json::from_str(&self.server.send_raw(request).await.body).expect("JSON");
+        response["data"]["id"]
             .as_u64()
-            .unwrap_or_else(|| panic!("{answer}"))
+            .unwrap_or_else(|| panic!("{response}"))
     }
 
     fn revision(&self, id: u64) -> u64 {
@@ -64,7 +64,7 @@ impl ProposalFixture {
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
             .env("RNACOS_TOKEN", token);
-        command.env("RNACOS_URL", format!("http://{}", self.door.address()));
+        command.env("RNACOS_URL", format!("http://{}", self.server.address()));
         command
     }
 
@@ -106,7 +106,7 @@ async fn script_does_not_publish_replaced_content() {
         &format!("publish {id} --revision {}", site.revision(id)),
     );
     assert_eq!(site.published_content(), "unseen");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -143,7 +143,7 @@ async fn script_publishes_unchanged_own_or_approved_proposal() {
     );
     site.run(&site.will, &format!("publish {id}"));
     assert_eq!(site.published_content(), "approved");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 /// Uses `script` from util-linux to run the command in a pseudo-terminal.
@@ -158,7 +158,7 @@ async fn terminal_shows_proposal_and_prompts() {
         .await;
     site.save_proposal(&site.rita, Some(id), json!({"content": "second"}))
         .await;
-    for (answer, live) in [("no\n", "first"), ("yes\n", "second")] {
+    for (response, live) in [("no\n", "first"), ("yes\n", "second")] {
         let publish = format!("'{}' config publish {id}", env!("CARGO_BIN_EXE_rnacos"));
         let mut command = site.command("script", &site.will);
         command.args(["-qc", &publish, "/dev/null"]);
@@ -168,13 +168,13 @@ async fn terminal_shows_proposal_and_prompts() {
             .spawn()
             .expect("it runs");
         let mut input = child.stdin.take().expect("a pipe");
-        input.write_all(answer.as_bytes()).expect("written");
+        input.write_all(response.as_bytes()).expect("written");
         let shown = wait_for_output(child).stdout;
         let shown = String::from_utf8_lossy(&shown);
         assert!(shown.contains("+second"), "{shown}");
         assert_eq!(site.published_content(), live);
     }
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -226,5 +226,5 @@ async fn all_proposal_effects_are_shown() {
     site.run(&site.will, &format!("publish {id}"));
     let config = site.run(&site.will, "get a --json");
     assert!(config.contains("later") && config.contains("about"), "{config}");
-    site.door.close().await;
+    site.server.close().await;
 }

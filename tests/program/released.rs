@@ -82,7 +82,7 @@ fn assert_restores_intact(release: &str, backup: &str) {
         webhook["isOn"] = false.into();
     }
     for list in ["level 3 proposals", "level 4 ended proposals"] {
-        let proposals = stored.get_mut(list).and_then(|answer| answer[1].as_array_mut());
+        let proposals = stored.get_mut(list).and_then(|response| response[1].as_array_mut());
         for scheduled in proposals
             .into_iter()
             .flatten()
@@ -183,9 +183,9 @@ fn assert_route_statuses(surface: &Value) {
             .find(|(verb, place, _)| (*verb, *place) == (method, path));
         let status = corrected.map_or(status, |(_, _, right)| *right);
         let prefix = if path.starts_with("/v") { "/nacos" } else { "" };
-        let answer = node.send_request(method, &format!("{prefix}{}", path.replace("{key}", "x")));
-        if u64::from(answer.status) != status {
-            different.push(format!("{method} {path}: {}, was {status}", answer.status));
+        let response = node.send_request(method, &format!("{prefix}{}", path.replace("{key}", "x")));
+        if u64::from(response.status) != status {
+            different.push(format!("{method} {path}: {}, was {status}", response.status));
         }
     }
     assert!(different.is_empty(), "{different:#?}");

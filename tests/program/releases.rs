@@ -9,16 +9,16 @@ use support::test_server::TestServer;
 
 /// The administrator, who also has the emergency role, working in a directory with files.
 struct Operator<'a> {
-    door: &'a TestServer,
+    server: &'a TestServer,
     token: &'a str,
-    folder: &'a Path,
+    dir: &'a Path,
 }
 
 impl Operator<'_> {
     fn try_run(&self, arguments: &str) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        command.env_clear().current_dir(self.folder).stdin(Stdio::null());
-        command.env("RNACOS_URL", format!("http://{}", self.door.address()));
+        command.env_clear().current_dir(self.dir).stdin(Stdio::null());
+        command.env("RNACOS_URL", format!("http://{}", self.server.address()));
         command.env("RNACOS_TOKEN", self.token).args(arguments.split(' '));
         command.output().expect("it runs")
     }
@@ -52,9 +52,9 @@ async fn every_command_supports_every_publish_mode() {
     )
     .await;
     let me = Operator {
-        door: &server,
+        server: &server,
         token: &token,
-        folder: dir.path(),
+        dir: dir.path(),
     };
     for text in ["old", "new"] {
         std::fs::write(dir.path().join(text), text).expect("a file");
@@ -89,12 +89,12 @@ async fn every_command_supports_every_publish_mode() {
     for (command, after) in commands {
         let id = me.run_json("config put a new -n prod -m again --emergency test")["release"].to_string();
         let command = command.replace("ID", &id);
-        for refused in [command.clone(), format!("{command} --dry-run")] {
-            let output = me.try_run(&refused);
-            let why = String::from_utf8_lossy(&output.stderr);
+        for rejected in [command.clone(), format!("{command} --dry-run")] {
+            let output = me.try_run(&rejected);
+            let reason = String::from_utf8_lossy(&output.stderr);
             assert!(
-                why.contains("--propose") && !output.status.success(),
-                "{refused}: {output:?}"
+                reason.contains("--propose") && !output.status.success(),
+                "{rejected}: {output:?}"
             );
         }
         me.run(&format!("{command} --dry-run --emergency fire"));
@@ -115,9 +115,9 @@ async fn promotion_is_one_release_including_prompts() {
     let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
     let token = token(&server, "nacos").await;
     let me = Operator {
-        door: &server,
+        server: &server,
         token: &token,
-        folder: dir.path(),
+        dir: dir.path(),
     };
     let mut release = Value::Null;
     for text in ["old", "new"] {

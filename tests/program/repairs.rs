@@ -40,7 +40,7 @@ fn run(directory: &Path, arguments: &[&str]) -> Output {
     )
 }
 
-fn backups(directory: &Path) -> Vec<PathBuf> {
+fn list_backups(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory.join("backups")).into_iter().flatten();
     let paths = entries.map(|entry| entry.expect("an entry").path());
     paths
@@ -106,10 +106,10 @@ fn new_cluster_keeps_backups_of_lost_cluster() {
         node.stop();
     };
     back_up();
-    let good = backups(directory).pop().unwrap();
+    let good = list_backups(directory).pop().unwrap();
     fs::remove_dir_all(directory.join("db")).unwrap();
     back_up();
-    assert_eq!(backups(directory).len(), 2);
+    assert_eq!(list_backups(directory).len(), 2);
     let printed = run(directory, &["backup", "cat", good.to_str().unwrap(), "a"]);
     assert_eq!(String::from_utf8_lossy(&printed.stdout).trim(), "precious");
 }

@@ -154,11 +154,11 @@ fn password_stored_with_quotes_keeps_quotes() {
         let target = format!("/nacos/v1/auth/users/login?username=nacos&password={password}");
         node.send_request("POST", &target)
     };
-    let answer = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
-    let answer: Value = serde_json::from_str(&answer.body).expect("a token");
+    let response = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
+    let response: Value = serde_json::from_str(&response.body).expect("a token");
     let target = "/nacos/v1/auth/users?username=nacos&newPassword=%22Long-enough-1%22";
     let changed =
-        node.send_request_with_token(answer["accessToken"].as_str().expect("a token"), "PUT", target);
+        node.send_request_with_token(response["accessToken"].as_str().expect("a token"), "PUT", target);
     assert_eq!(changed.status, 200, "{}", changed.body);
     node.stop();
 
@@ -225,9 +225,9 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
     let token = stored["administrator"][1].as_str().expect("a token");
     let config = "dataId=app-1.properties&groupName=DEFAULT_GROUP&tenant=team-a";
     for path in ["/v3/client/cs/config", "/v3/admin/cs/config"] {
-        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
-        let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-        assert_eq!(answer["data"]["content"], stored["config team-a/1"][1], "{path}");
+        let response = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
+        let response: Value = serde_json::from_str(&response.body).expect("JSON");
+        assert_eq!(response["data"]["content"], stored["config team-a/1"][1], "{path}");
     }
     node.stop();
 }

@@ -18,15 +18,15 @@ const ALERTS: &str = "docs/reference/alerts.md";
 fn generated_tables() -> [(&'static str, &'static str, String); 10] {
     let (settings, commands) = ("docs/reference/settings.md", "docs/reference/commands.md");
     [
-        (settings, "settings", engine::settings::markdown()),
-        (settings, "not-taken", engine::settings::unsupported_markdown()),
-        (settings, "nacos", engine::settings::nacos_markdown()),
+        (settings, "settings", engine::settings::settings_markdown()),
+        (settings, "not-taken", engine::settings::unsupported_variables_markdown()),
+        (settings, "nacos", engine::settings::nacos_variables_markdown()),
         (commands, "commands", cli::commands_markdown()),
         (commands, "exit-codes", cli::exit_codes_markdown()),
         (
             "docs/reference/routes.md",
             "routes",
-            rnacos::http::table::markdown(),
+            rnacos::http::table::routes_markdown(),
         ),
         (
             "docs/reference/metrics.md",

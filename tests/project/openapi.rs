@@ -53,14 +53,14 @@ struct Exchange {
     body: Value,
 }
 
-fn exchanges() -> Vec<Exchange> {
+fn recorded_exchanges() -> Vec<Exchange> {
     let mut all = Vec::new();
-    for (cases, answers) in SUITES {
+    for (cases, responses) in SUITES {
         let cases: Vec<Value> = serde_json::from_str(cases).expect("cases");
-        let answers: Value = serde_json::from_str(answers).expect("answers");
+        let responses: Value = serde_json::from_str(responses).expect("answers");
         for case in cases {
-            let answer = &answers["answers"][case["name"].as_str().expect("a name")];
-            let Some(status) = answer["status"].as_u64().filter(|_| !case["quirk"].is_string()) else {
+            let response = &responses["answers"][case["name"].as_str().expect("a name")];
+            let Some(status) = response["status"].as_u64().filter(|_| !case["quirk"].is_string()) else {
                 continue;
             };
             let parts = ["q", "form", "fields"].into_iter();
@@ -72,8 +72,8 @@ fn exchanges() -> Vec<Exchange> {
                 // The token is described once for all routes.
                 names: names.filter(|name| name != "accessToken").collect(),
                 status,
-                media: answer["ctype"].as_str().unwrap_or_default().to_owned(),
-                body: answer["body"].clone(),
+                media: response["ctype"].as_str().unwrap_or_default().to_owned(),
+                body: response["body"].clone(),
             });
         }
     }
@@ -84,7 +84,7 @@ fn matches_route(route: &Route, exchange: &Exchange) -> bool {
     let path = exchange.path.split('?').next().unwrap_or_default();
     let (mut wanted, mut found) = (route.path.split('/'), path.split('/'));
     let agree = |(wanted, found): (&str, &str)| wanted == found || wanted.starts_with('{');
-    exchange.method == route.verb.as_str()
+    exchange.method == route.method.as_str()
         && route.path.split('/').count() == path.split('/').count()
         && (&mut wanted).zip(&mut found).all(agree)
 }
@@ -145,7 +145,7 @@ fn recorded_operation(route: &Route, exchanges: &[Exchange]) -> Value {
         .filter(|exchange| matches_route(route, exchange))
         .collect();
     let names: BTreeSet<_> = seen.iter().flat_map(|exchange| &exchange.names).collect();
-    let has_form = matches!(route.verb, Verb::Post | Verb::Put | Verb::Patch);
+    let has_form = matches!(route.method, Verb::Post | Verb::Put | Verb::Patch);
     let texts = |name: &&String| ((**name).clone(), json!({"type": "string"}));
     let mut parameters: Vec<Value> = Vec::new();
     if !has_form {
@@ -215,7 +215,7 @@ fn operation_id(route: &Route) -> String {
     let name: String = words
         .map(|word| word[..1].to_ascii_uppercase() + &word[1..])
         .collect();
-    route.verb.as_str().to_ascii_lowercase() + if name.is_empty() { "Root" } else { &name }
+    route.method.as_str().to_ascii_lowercase() + if name.is_empty() { "Root" } else { &name }
 }
 
 /// The name of a path variable, by the segment before it. The route table calls all of them `{key}`, and must continue
@@ -246,17 +246,17 @@ fn path_template(path: &str) -> (String, Vec<&'static str>) {
     (template, names)
 }
 
-fn operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) -> Value {
-    let own = table::operations().find(|own| (own.verb, own.path) == (route.verb, route.path));
+fn describe_operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) -> Value {
+    let own = table::operations().find(|own| (own.method, own.path) == (route.method, route.path));
     assert_eq!(
         own.is_some(),
-        openapi::is_described(route),
+        openapi::requires_description(route),
         "{:?} {}: a route that Nacos does not have needs an entry in the `openapi` module of its topic",
-        route.verb,
+        route.method,
         route.path
     );
     let mut operation = match own {
-        Some(own) => described::operation(route, own, schemas),
+        Some(own) => described::render_operation(route, own, schemas),
         None => recorded_operation(route, exchanges),
     };
     let variables = path_template(route.path).1.into_iter();
@@ -277,12 +277,12 @@ static DOCUMENT: LazyLock<String> = LazyLock::new(generate_document);
 
 /// Generates the document with one path or schema per line, so that diffs are easy to review.
 fn generate_document() -> String {
-    let (exchanges, derived) = (exchanges(), Schemas::derive());
+    let (exchanges, derived) = (recorded_exchanges(), Schemas::derive());
     let mut paths = BTreeMap::<String, serde_json::Map<String, Value>>::new();
     for route in ROUTES.iter() {
-        let verb = route.verb.as_str().to_ascii_lowercase();
+        let verb = route.method.as_str().to_ascii_lowercase();
         let operations = paths.entry(path_template(route.path).0).or_default();
-        operations.insert(verb, operation(route, &exchanges, &derived));
+        operations.insert(verb, describe_operation(route, &exchanges, &derived));
     }
     let components = derived
         .components(&json!(paths))
@@ -335,7 +335,7 @@ fn operation_ids_are_unique() {
         }
     }
     assert_eq!(seen.len(), ROUTES.len());
-    let described = ROUTES.iter().filter(|route| openapi::is_described(route));
+    let described = ROUTES.iter().filter(|route| openapi::requires_description(route));
     assert_eq!(
         table::operations().count(),
         described.count(),

@@ -103,7 +103,7 @@ fn modules_depend_only_on_lower_layers() {
         .iter()
         .chain(SINGLE_MODULE_CRATES.iter().map(|(_, dir)| dir))
         .flat_map(|dir| rust_files(dir))
-        .filter(|file| !is_test(file))
+        .filter(|file| !is_test_file(file))
     {
         let module = top_module(&file);
         if module == "lib" {
@@ -173,15 +173,15 @@ fn banned_patterns_are_absent() {
             .iter()
             .any(|tool| name.starts_with(tool))
             || name.contains("/examples/")
-            || is_test(&file);
+            || is_test_file(&file);
         for (number, line) in production_lines(&file) {
-            for (word, except, why) in BANNED_PATTERNS {
+            for (word, except, reason) in BANNED_PATTERNS {
                 let style = matches!(*word, "dbg!(" | "FIXME");
                 if (tools && !style) || except.iter().any(|place| name.starts_with(place)) {
                     continue;
                 }
                 if line.contains(word) && !line.trim_start().starts_with("//") {
-                    wrong.push(format!("{name}:{number}: `{word}`: {why}"));
+                    wrong.push(format!("{name}:{number}: `{word}`: {reason}"));
                 }
             }
         }
@@ -220,7 +220,7 @@ fn os_specific_code_is_confined_to_platform() {
         .concat()
     {
         let name = file.display().to_string();
-        if is_test(&file) || platforms.iter().any(|place| name.starts_with(place)) {
+        if is_test_file(&file) || platforms.iter().any(|place| name.starts_with(place)) {
             continue;
         }
         let lines = production_lines(&file).into_iter();
@@ -271,7 +271,7 @@ fn functions_stay_within_line_limit() {
     .iter()
     .flat_map(|dir| rust_files(dir))
     {
-        if file.to_string_lossy().contains("generated") || is_test(&file) {
+        if file.to_string_lossy().contains("generated") || is_test_file(&file) {
             continue;
         }
         for (name, lines) in function_lengths(&file) {
@@ -472,7 +472,7 @@ fn host_target_triple() -> String {
 }
 
 /// True for test files. Tests may import modules from higher layers.
-fn is_test(file: &Path) -> bool {
+fn is_test_file(file: &Path) -> bool {
     file.components().any(|part| part.as_os_str() == "tests") || file.ends_with("tests.rs")
 }
 

@@ -61,8 +61,8 @@ async fn permissions_control_access() {
         "true"
     );
     for (token, write) in [(&reader, false), (&writer, true)] {
-        let rights = "/nacos/v3/console/rnacos/configs/rights?namespaceId=dev&groupName=g&dataId=a";
-        let reported = server.get(&format!("{rights}&accessToken={token}")).await;
+        let permissions = "/nacos/v3/console/rnacos/configs/rights?namespaceId=dev&groupName=g&dataId=a";
+        let reported = server.get(&format!("{permissions}&accessToken={token}")).await;
         assert!(
             reported.body.contains(&format!(r#""write":{write}"#)),
             "{reported:?}"
@@ -88,8 +88,8 @@ async fn permissions_control_access() {
         "/nacos/v2/ns/instance/statuses/secret%23%23g%40%40s?namespaceId=dev&serviceName=s",
         "/nacos/v1/cs/configs?dataId=a&group=g&namespaceId=dev&tenant=secret",
     ] {
-        let answer = server.get(&format!("{sly}&accessToken={reader}")).await;
-        assert_eq!(answer.status, 403, "{sly}");
+        let response = server.get(&format!("{sly}&accessToken={reader}")).await;
+        assert_eq!(response.status, 403, "{sly}");
     }
 
     // The token of a deleted user is invalid, even after a user with the same name is created.
@@ -139,8 +139,8 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
     assert_eq!(server.send_raw(change).await.status, 200);
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&username=shop&password";
     for _ in 0..9 {
-        let answer = server.get(&format!("{config}=correct+horse")).await;
-        assert!([403, 429].contains(&answer.status), "{answer:?}");
+        let response = server.get(&format!("{config}=correct+horse")).await;
+        assert!([403, 429].contains(&response.status), "{response:?}");
     }
     assert_eq!(server.get(&format!("{config}=another+horse")).await.status, 404);
     server.close().await;
@@ -341,11 +341,11 @@ async fn lists_show_only_readable_items() {
         ),
     ];
     for (list, count, expected) in lists {
-        let answer = server.get(&format!("{list}&accessToken={shop}")).await;
+        let response = server.get(&format!("{list}&accessToken={shop}")).await;
         let counted = format!("\"{count}\":{expected}");
         assert!(
-            answer.body.contains(&counted) && !answer.body.contains("BANK"),
-            "{list}: {answer:?}"
+            response.body.contains(&counted) && !response.body.contains("BANK"),
+            "{list}: {response:?}"
         );
         assert_eq!(
             server.get(&format!("{list}&accessToken={other}")).await.status,
@@ -363,9 +363,9 @@ async fn scripts_authenticate_with_api_tokens() {
     let tokens = "/nacos/v3/console/rnacos/access/tokens";
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let make = |name: &str, role: &str| format!("name={name}&role={role}&days=1");
-    let made = post(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
-    let made: Value = serde_json::from_str(&made.body).expect("a token");
-    let secret = made["data"]["token"].as_str().expect("a token").to_owned();
+    let created = post(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
+    let created: Value = serde_json::from_str(&created.body).expect("a token");
+    let secret = created["data"]["token"].as_str().expect("a token").to_owned();
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev";
     assert_eq!(
         server.get(&format!("{config}&accessToken={secret}")).await.status,
@@ -402,9 +402,9 @@ async fn scripts_authenticate_with_api_tokens() {
     );
 
     // The history names the token that was used.
-    let made = post(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
-    let made: Value = serde_json::from_str(&made.body).expect("a token");
-    let ci = made["data"]["token"].as_str().expect("a token").to_owned();
+    let created = post(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
+    let created: Value = serde_json::from_str(&created.body).expect("a token");
+    let ci = created["data"]["token"].as_str().expect("a token").to_owned();
     assert_eq!(
         post(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
         "true"
@@ -436,10 +436,10 @@ async fn administrator_enables_auth_on_all_nodes() {
         let request = format!("PUT {switch}?{to}&accessToken={admin} HTTP/1.1\r\ncontent-length: 0\r\n\r\n");
         server.send_raw(request).await
     };
-    let refused = turn("required=true").await;
+    let rejected = turn("required=true").await;
     assert!(
-        refused.status == 400 && refused.body.contains("would have been rejected"),
-        "{refused:?}"
+        rejected.status == 400 && rejected.body.contains("would have been rejected"),
+        "{rejected:?}"
     );
     assert_eq!(turn("required=true&force=true").await.status, 200);
     assert_eq!(server.get(config).await.status, 403);
@@ -457,8 +457,8 @@ async fn user_permissions_and_logins_are_reported() {
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let ask = async |query: &str| {
         let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
-        let answer = server.get(&path).await;
-        serde_json::from_str::<Value>(&answer.body).expect("an answer")["data"].clone()
+        let response = server.get(&path).await;
+        serde_json::from_str::<Value>(&response.body).expect("an answer")["data"].clone()
     };
     let about = "type=config&namespaceId=dev&groupName=g&name=a";
     let reader = ask(&format!("effective?username=reader&{about}&")).await;
@@ -504,11 +504,11 @@ async fn cluster_with_users_requires_token_to_join() {
         ("RNACOS_RAFT_JOIN_ADDR", &address),
     ]);
     let joined = Box::pin(Server::start(settings.expect("settings"))).await;
-    let Err(refusal) = joined.map(drop) else {
+    let Err(rejection) = joined.map(drop) else {
         panic!("it has joined");
     };
-    let refusal = refusal.to_string();
-    assert!(refusal.contains("RNACOS_CLUSTER_TOKEN"), "{refusal}");
+    let rejection = rejection.to_string();
+    assert!(rejection.contains("RNACOS_CLUSTER_TOKEN"), "{rejection}");
     #[cfg(unix)]
     {
         use std::os::unix::fs::PermissionsExt as _;
@@ -523,8 +523,8 @@ async fn audit_log_records_who_changed_what() {
     let server = server_with_auth().await;
     let admin = token(&server, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=dev&namespaceDesc=";
-    let made = post(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
-    assert_eq!(made.body, "true");
+    let created = post(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    assert_eq!(created.body, "true");
     let writer = create_user(&server, &admin, "writer", "*:*:*", "rw").await;
     let config = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
@@ -538,8 +538,8 @@ async fn audit_log_records_who_changed_what() {
         403
     );
     let page = async |query: &str| {
-        let answer = server.get(&format!("{audit}?{query}&accessToken={admin}")).await;
-        let body: Value = serde_json::from_str(&answer.body).expect("a page");
+        let response = server.get(&format!("{audit}?{query}&accessToken={admin}")).await;
+        let body: Value = serde_json::from_str(&response.body).expect("a page");
         let items = body["data"]["items"].as_array().expect("items").clone();
         let told = |item: &Value| format!("{} {} {}", item["user"], item["action"], item["target"]);
         let told: Vec<_> = items.iter().map(|item| told(item).replace('"', "")).collect();
@@ -604,8 +604,8 @@ async fn users_are_managed_by_local_commands() {
         user: user.to_owned(),
         hash: hash(),
     };
-    let refusal = "user nobody not found; administrators: nacos";
-    assert_eq!(ask(reset("nobody")).await, Came::Refused(refusal.to_owned()));
+    let rejection = "user nobody not found; administrators: nacos";
+    assert_eq!(ask(reset("nobody")).await, Came::Refused(rejection.to_owned()));
     assert!(matches!(ask(reset("nacos")).await, Came::Done(_)));
     let user = "ann".to_owned();
     let added = LocalCommand::AddUser {
@@ -631,8 +631,8 @@ async fn users_are_managed_by_local_commands() {
         ask(LocalCommand::Permissions).await,
         lines(&["readers dev:*:* r"])
     );
-    let answer = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
-    assert_eq!(answer.status, 403, "the old password has ended");
+    let response = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
+    assert_eq!(response.status, 403, "the old password has ended");
     let new = "username=nacos&password=battery staple".replace(' ', "%20");
     assert_eq!(server.post("/nacos/v1/auth/login", &new).await.status, 200);
     let users = format!("/nacos/v1/auth/users?pageNo=1&pageSize=9&accessToken={before}");
@@ -672,14 +672,14 @@ async fn permission_matrix_matches_fixture() {
     let about = "tenant=dev&namespaceId=dev&group=g&groupName=g&dataId=a&serviceName=s";
     for route in ROUTES.iter() {
         let path = route.path.replace("{key}", "dev%23%23g%40%40s");
-        let mut line = format!("{:<7}{:<47}", route.verb.as_str(), route.path);
+        let mut line = format!("{:<7}{:<47}", route.method.as_str(), route.path);
         for (name, token) in &who {
             let request = format!(
                 "{} /nacos{path}?{about}&accessToken={token} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
-                route.verb.as_str()
+                route.method.as_str()
             );
-            let answer = server.send_raw(request).await;
-            let may = if answer.status == 403 { "-" } else { "yes" };
+            let response = server.send_raw(request).await;
+            let may = if response.status == 403 { "-" } else { "yes" };
             write!(line, " {may:<width$}", width = name.len()).expect("a text");
         }
         writeln!(table, "{}", line.trim_end()).expect("a text");

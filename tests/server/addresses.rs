@@ -35,8 +35,8 @@ async fn routes_find_instance_by_any_address_notation() {
                 count += 1;
                 let instance = format!("serviceName=s{count}&port=80&ephemeral={ephemeral}");
                 ask("POST", &format!("/v1/ns/instance?{instance}&ip={IPV6_LONG_FORM}")).await;
-                let answer = ask(verb, &format!("{path}?{instance}&ip=fd00::a")).await;
-                assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
+                let response = ask(verb, &format!("{path}?{instance}&ip=fd00::a")).await;
+                assert_eq!(response.status, 200, "{verb} {path}: {response:?}");
                 let left = server.get(&format!("/v1/ns/instance/list?{instance}")).await.body;
                 assert_eq!(left.contains("fd00"), verb != "delete", "{verb} {path}: {left}");
             }
@@ -67,9 +67,9 @@ async fn beta_version_matches_client_in_any_address_notation() {
 #[tokio::test]
 async fn console_urls_keep_proxy_prefix() {
     let server = TestServer::open(&[]).await;
-    let answer = server.get("/nacos?a=1").await;
+    let response = server.get("/nacos?a=1").await;
     assert_eq!(
-        (answer.status, answer.header("location")),
+        (response.status, response.header("location")),
         (302, Some("nacos/?a=1"))
     );
     assert_eq!(server.get("/nacos/").await.status, 200);

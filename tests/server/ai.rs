@@ -16,25 +16,25 @@ const PROMPTS_PATH: &str = "/nacos/v3/admin/ai/prompt";
 const SKILLS_PATH: &str = "/nacos/v3/admin/ai/skills";
 
 /// Encodes these fields as a form.
-fn form(fields: &[(&str, &str)]) -> String {
+fn encode_form(fields: &[(&str, &str)]) -> String {
     Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
 /// Returns the `data` field of a successful response.
-fn response_data(answer: &HttpResponse) -> Value {
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+fn response_data(response: &HttpResponse) -> Value {
+    assert_eq!(response.status, 200, "{response:?}");
+    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
     assert_eq!(body["code"], 0, "{body}");
     body["data"].take()
 }
 
 async fn get(server: &TestServer, path: &str, fields: &[(&str, &str)]) -> Value {
-    response_data(&server.get(&format!("{path}?{}", form(fields))).await)
+    response_data(&server.get(&format!("{path}?{}", encode_form(fields))).await)
 }
 
 /// Sends a request with a query.
 async fn send(server: &TestServer, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
-    let query = form(fields);
+    let query = encode_form(fields);
     let request = format!("{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     server.send_raw(request).await
 }
@@ -75,9 +75,9 @@ async fn send_grpc_request(client: &mut Client, type_name: &str, body: &Value) -
 
 async fn query_mcp(client: &mut Client) -> Value {
     let body = json!({"namespaceId": "public", "mcpName": "weather"});
-    let mut answer = send_grpc_request(client, "QueryMcpServerRequest", &body).await;
-    assert_eq!(answer["resultCode"], 200, "{answer}");
-    answer["mcpServerDetailInfo"].take()
+    let mut response = send_grpc_request(client, "QueryMcpServerRequest", &body).await;
+    assert_eq!(response["resultCode"], 200, "{response}");
+    response["mcpServerDetailInfo"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,17 +124,17 @@ async fn operators_manage_mcp_servers_over_http() {
     let specification = mcp_server_spec("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
     let (tools, fields) = (tool_spec(2).to_string(), "serverSpecification");
-    let made = server
+    let created = server
         .post(
             MCP_PATH,
-            &form(&[
+            &encode_form(&[
                 (fields, &specification),
                 ("toolSpecification", &tools),
                 ("endpointSpecification", &endpoint),
             ]),
         )
         .await;
-    let id = response_data(&made);
+    let id = response_data(&created);
     let found = get(&server, MCP_PATH, &[("mcpName", "weather")]).await;
     assert_eq!((&found["id"], &found["name"]), (&id, &json!("weather")));
     wait_until("the address is there", async || {
@@ -145,7 +145,7 @@ async fn operators_manage_mcp_servers_over_http() {
 
     // Read the server as a gateway does: find the summaries, then read the version.
     let configs = "/nacos/v1/cs/configs";
-    let search = form(&[
+    let search = encode_form(&[
         ("search", "blur"),
         ("dataId", "*mcp-versions.json"),
         ("group", "mcp-server-versions"),
@@ -235,7 +235,7 @@ async fn agents_are_found_with_both_card_formats() {
 async fn published_prompt_is_resent_only_after_change() {
     let server = TestServer::open(&[]).await;
     let key = ("promptKey", "greeting");
-    let draft = form(&[key, ("template", "Hello {{name}}"), ("commitMsg", "first")]);
+    let draft = encode_form(&[key, ("template", "Hello {{name}}"), ("commitMsg", "first")]);
     let version = response_data(&server.post(&format!("{PROMPTS_PATH}/draft"), &draft).await);
     let client = "/nacos/v3/client/ai/prompt?promptKey=greeting";
     assert_eq!(
@@ -245,14 +245,14 @@ async fn published_prompt_is_resent_only_after_change() {
     );
     response_data(
         &server
-            .post(&format!("{PROMPTS_PATH}/submit"), &form(&[key]))
+            .post(&format!("{PROMPTS_PATH}/submit"), &encode_form(&[key]))
             .await,
     );
     let version = version.as_str().expect("a version");
     let published = server
         .post(
             &format!("{PROMPTS_PATH}/publish"),
-            &form(&[key, ("version", version)]),
+            &encode_form(&[key, ("version", version)]),
         )
         .await;
     response_data(&published);
@@ -310,7 +310,7 @@ async fn skills_are_uploaded_published_and_installed() {
     let name = ("skillName", "tidy-up");
     let version = response_data(
         &server
-            .post(&format!("{SKILLS_PATH}/submit"), &form(&[name]))
+            .post(&format!("{SKILLS_PATH}/submit"), &encode_form(&[name]))
             .await,
     );
     let version = version.as_str().expect("a version");
@@ -318,7 +318,7 @@ async fn skills_are_uploaded_published_and_installed() {
         &server
             .post(
                 &format!("{SKILLS_PATH}/publish"),
-                &form(&[name, ("version", version)]),
+                &encode_form(&[name, ("version", version)]),
             )
             .await,
     );
@@ -359,8 +359,8 @@ async fn skill_description_comes_from_served_version() {
         );
     };
     let found = async || {
-        let answer = server.get("/nacos/registry/public/api/search?q=a").await;
-        serde_json::from_str::<Value>(&answer.body).expect("JSON")["skills"][0].take()
+        let response = server.get("/nacos/registry/public/api/search?q=a").await;
+        serde_json::from_str::<Value>(&response.body).expect("JSON")["skills"][0].take()
     };
     let first = add("first", "publish=true").await;
     assert!(
@@ -398,8 +398,8 @@ async fn malicious_uploads_are_rejected() {
         ("64 MiB of zeros", build_zip(&[main, ("a/zeros", &big)])),
         ("no zip file", b"PK\x03\x04 nonsense".to_vec()),
     ] {
-        let refused = upload(&server, &file).await;
-        assert!(matches!(refused.status, 400 | 413), "{what}: {refused:?}");
+        let rejected = upload(&server, &file).await;
+        assert!(matches!(rejected.status, 400 | 413), "{what}: {rejected:?}");
     }
     assert_eq!(
         get(&server, &format!("{SKILLS_PATH}/list"), &[]).await["totalCount"],
@@ -416,7 +416,7 @@ async fn ai_registry_enforces_permissions() {
     let specification = mcp_server_spec("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
     let fields = |token: &str| {
-        form(&[
+        encode_form(&[
             ("serverSpecification", &specification),
             ("endpointSpecification", &endpoint),
             ("accessToken", token),
@@ -428,8 +428,8 @@ async fn ai_registry_enforces_permissions() {
     assert_eq!(get(&server, MCP_PATH, &mine).await["name"], "weather");
     let stranger = server.get(&format!("{MCP_PATH}?mcpName=weather")).await;
     assert_eq!(stranger.status, 403, "{stranger:?}");
-    let shown = |answer: &HttpResponse| {
-        serde_json::from_str::<Value>(&answer.body).expect("JSON")["metadata"]["count"].clone()
+    let shown = |response: &HttpResponse| {
+        serde_json::from_str::<Value>(&response.body).expect("JSON")["metadata"]["count"].clone()
     };
     assert_eq!(server.get("/v0.1/servers").await.status, 403);
     assert_eq!(
@@ -444,8 +444,8 @@ async fn ai_registry_survives_restart() {
     let dir = Arc::new(tempfile::tempdir().expect("a folder"));
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
     wait_until("the level for the registry", async || {
-        let made = form(&[("promptKey", "p"), ("version", "1.0.0"), ("template", "t")]);
-        server.post(PROMPTS_PATH, &made).await.status == 200
+        let created = encode_form(&[("promptKey", "p"), ("version", "1.0.0"), ("template", "t")]);
+        server.post(PROMPTS_PATH, &created).await.status == 200
     })
     .await;
     server.close().await;
@@ -535,22 +535,22 @@ async fn draft_is_visible_only_to_operators_until_submitted() {
     let name = ("mcpName", "weather");
     let client = "/nacos/v3/client/ai/mcp?mcpName=weather";
     let specification = json!({"protocol": "stdio", "description": "Weather"}).to_string();
-    let draft = form(&[name, ("serverSpecification", &specification)]);
-    let made = response_data(&server.post(&format!("{MCP_PATH}/draft"), &draft).await);
+    let draft = encode_form(&[name, ("serverSpecification", &specification)]);
+    let created = response_data(&server.post(&format!("{MCP_PATH}/draft"), &draft).await);
     assert_eq!(
-        (&made["name"], &made["version"]),
+        (&created["name"], &created["version"]),
         (&json!("weather"), &json!("0.0.1"))
     );
     assert_eq!(server.get(client).await.status, 404, "clients do not get a draft");
     let again = server.post(&format!("{MCP_PATH}/draft"), &draft).await;
     assert_eq!(again.status, 409, "there is one draft at a time: {again:?}");
-    let publish = form(&[name, ("version", "0.0.1")]);
+    let publish = encode_form(&[name, ("version", "0.0.1")]);
     assert_eq!(
         server.post(&format!("{MCP_PATH}/publish"), &publish).await.status,
         400
     );
 
-    let submitted = response_data(&server.post(&format!("{MCP_PATH}/submit"), &form(&[name])).await);
+    let submitted = response_data(&server.post(&format!("{MCP_PATH}/submit"), &encode_form(&[name])).await);
     assert_eq!(
         (&submitted["status"], &submitted["latest"]),
         (&json!("online"), &json!(true))
@@ -575,7 +575,7 @@ async fn send_as_http_client(
     path: &str,
     fields: &[(&str, &str)],
 ) -> HttpResponse {
-    let query = form(fields);
+    let query = encode_form(fields);
     let request = format!(
         "{verb} /nacos/v3/client/ai/mcp/endpoints{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\
          x-nacos-client-id: program-1\r\nrequest-module: ai\r\n\r\n"
@@ -665,8 +665,8 @@ async fn mcp_server_round_trips_unchanged() {
         response_data(&send(&test_server, "PUT", MCP_PATH, &fields).await),
         "ok"
     );
-    let answer = test_server.get(&format!("{MCP_PATH}?mcpName=weather")).await.body;
-    assert_eq!(answer.matches("\"toolSpec\"").count(), 1, "{answer}");
+    let response = test_server.get(&format!("{MCP_PATH}?mcpName=weather")).await.body;
+    assert_eq!(response.matches("\"toolSpec\"").count(), 1, "{response}");
     let found = get(&test_server, MCP_PATH, &[("mcpName", "weather")]).await;
     assert_eq!(found["toolSpec"], tool_spec(1));
     test_server.close().await;
@@ -700,12 +700,12 @@ async fn skills_are_found_by_keywords() {
         &server
             .post(
                 &format!("{SKILLS_PATH}/submit"),
-                &form(&[("skillName", "tidy-up")]),
+                &encode_form(&[("skillName", "tidy-up")]),
             )
             .await,
     );
     let search = async |words: &str| -> Value {
-        let query = form(&[("q", words)]);
+        let query = encode_form(&[("q", words)]);
         let found = server.get(&format!("/registry/public/api/search?{query}")).await;
         serde_json::from_str(&found.body).expect("JSON")
     };
@@ -725,7 +725,7 @@ async fn mcp_registry_client_paginates() {
             json!({"name": name, "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}).to_string();
         response_data(
             &test_server
-                .post(MCP_PATH, &form(&[("serverSpecification", &server)]))
+                .post(MCP_PATH, &encode_form(&[("serverSpecification", &server)]))
                 .await,
         );
     }
@@ -736,10 +736,10 @@ async fn mcp_registry_client_paginates() {
         } else {
             format!("cursor={cursor}")
         };
-        let answer = test_server
+        let response = test_server
             .get(&format!("/v0.1/servers?limit=1&version=latest&{rest}"))
             .await;
-        let page: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let page: Value = serde_json::from_str(&response.body).expect("JSON");
         let server = &page["servers"][0]["server"];
         assert_eq!(server["description"], server["name"], "{page}");
         names.push(server["name"].as_str().expect("a name").to_owned());

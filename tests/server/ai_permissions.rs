@@ -19,21 +19,21 @@ const PAYMENT_INSTANCE_IP: &str = "10.0.0.1";
 /// A server with the service `payment`, an administrator, and the user dana, who has only the given
 /// permission.
 struct PermissionFixture {
-    door: TestServer,
+    server: TestServer,
     admin: String,
     dana: String,
 }
 
 impl PermissionFixture {
     async fn open(permission: &str) -> PermissionFixture {
-        let door = server_with_auth().await;
-        let admin = token(&door, "nacos").await;
-        let dana = create_user(&door, &admin, "dana", permission, "rw").await;
+        let server = server_with_auth().await;
+        let admin = token(&server, "nacos").await;
+        let dana = create_user(&server, &admin, "dana", permission, "rw").await;
         let instance = format!(
             "serviceName=payment&ip={PAYMENT_INSTANCE_IP}&port=80&metadata=preserved.heart.beat.timeout%3D600000,preserved.ip.delete.timeout%3D600000"
         );
-        assert_ok(&post(&door, "/nacos/v1/ns/instance", &instance, &admin).await);
-        PermissionFixture { door, admin, dana }
+        assert_ok(&post(&server, "/nacos/v1/ns/instance", &instance, &admin).await);
+        PermissionFixture { server, admin, dana }
     }
 
     async fn send(&self, token: &str, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
@@ -42,7 +42,7 @@ impl PermissionFixture {
             "{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\
              x-nacos-client-id: program-1\r\n\r\n"
         );
-        self.door.send_raw(request).await
+        self.server.send_raw(request).await
     }
 
     async fn release_mcp_server(
@@ -79,9 +79,9 @@ impl PermissionFixture {
 }
 
 #[track_caller]
-fn assert_ok(answer: &HttpResponse) -> String {
-    assert_eq!(answer.status, 200, "{answer:?}");
-    answer.body.clone()
+fn assert_ok(response: &HttpResponse) -> String {
+    assert_eq!(response.status, 200, "{response:?}");
+    response.body.clone()
 }
 
 fn mcp_server_spec(name: &str, version: &str) -> Value {
@@ -111,21 +111,21 @@ async fn release_requires_permission_for_each_referenced_service() {
     local["protocol"] = "stdio".into();
     let other_group = mcp_server_spec("DEFAULT_GROUP@@payment", "1");
     let address = direct_endpoint("10.6.6.6");
-    let mut sdk = Client::connect_to_address(site.door.grpc_address()).await;
+    let mut sdk = Client::connect_to_address(site.server.grpc_address()).await;
     for (server, endpoint) in [
         (&plain, Some(&reference)),
         (&back, None),
         (&front, Some(&address)),
         (&local, None),
     ] {
-        let refused = site.release_mcp_server(&site.dana, server, endpoint).await;
-        assert_eq!(refused.status, 403, "{server}: {refused:?}");
+        let rejected = site.release_mcp_server(&site.dana, server, endpoint).await;
+        assert_eq!(rejected.status, 403, "{server}: {rejected:?}");
         let body = json!({"serverSpecification": server, "endpointSpecification": endpoint}).to_string();
         let request: ReleaseMcpServerRequest<'_> = serde_json::from_str(&body).expect("a request");
-        let refused = sdk
+        let rejected = sdk
             .send_request_with_headers(&request, &[("accessToken", &site.dana)])
             .await;
-        assert_eq!(refused.body["errorCode"], 403, "{server}: {refused:?}");
+        assert_eq!(rejected.body["errorCode"], 403, "{server}: {rejected:?}");
     }
     // A name cannot escape into another group, because it is encoded in the service name.
     assert_ok(
@@ -159,7 +159,7 @@ async fn release_requires_permission_for_each_referenced_service() {
             .await,
     );
     assert!(read.contains("10.6.6.6"), "{read}");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -199,7 +199,7 @@ async fn stored_reference_is_not_followed_without_permission() {
             assert_eq!(read.contains(PAYMENT_INSTANCE_IP), is_shown, "{path}: {read}");
         }
     }
-    let mut sdk = Client::connect_to_address(site.door.grpc_address()).await;
+    let mut sdk = Client::connect_to_address(site.server.grpc_address()).await;
     let query: QueryMcpServerRequest<'_> = serde_json::from_str(r#"{"mcpName":"mine"}"#).expect("a request");
     for (token, is_shown) in [(&site.admin, true), (&site.dana, false)] {
         let read = sdk
@@ -210,10 +210,10 @@ async fn stored_reference_is_not_followed_without_permission() {
     }
     let body = r#"{"mcpName":"mine","address":"10.6.6.6","port":80,"type":"registerEndpoint"}"#;
     let register: McpServerEndpointRequest<'_> = serde_json::from_str(body).expect("a request");
-    let refused = sdk
+    let rejected = sdk
         .send_request_with_headers(&register, &[("accessToken", &site.dana)])
         .await;
-    assert_eq!(refused.body["errorCode"], 403, "{refused:?}");
+    assert_eq!(rejected.body["errorCode"], 403, "{rejected:?}");
     assert_eq!(
         site.register_endpoint(&site.dana, "POST", "mine").await.status,
         403
@@ -230,7 +230,7 @@ async fn stored_reference_is_not_followed_without_permission() {
     );
     assert_ok(&site.send(&site.admin, "PUT", &heartbeat, &[]).await);
     assert!(site.instances("payment").await.contains("10.6.6.6"));
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -268,7 +268,7 @@ async fn name_and_version_cannot_collide_with_service_of_another_mcp_server() {
         instances.contains("10.0.0.2") && !instances.contains("10.6.6.6"),
         "{instances}"
     );
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -295,15 +295,15 @@ async fn version_cannot_collide_with_card_or_service_of_another_agent() {
             .await,
     );
 
-    let mut sdk = Client::connect_to_address(site.door.grpc_address()).await;
+    let mut sdk = Client::connect_to_address(site.server.grpc_address()).await;
     for (version, code) in [("1", 0), ("pay::1", 403)] {
         let endpoint = json!({"address": "10.6.6.6", "port": 80, "version": version});
         let body = json!({"agentName": "trip", "type": "registerEndpoint", "endpoint": endpoint}).to_string();
         let request: AgentEndpointRequest<'_> = serde_json::from_str(&body).expect("a request");
-        let answer = sdk
+        let response = sdk
             .send_request_with_headers(&request, &[("accessToken", &site.dana)])
             .await;
-        assert_eq!(answer.body["errorCode"], code, "{answer:?}");
+        assert_eq!(response.body["errorCode"], code, "{response:?}");
     }
-    site.door.close().await;
+    site.server.close().await;
 }

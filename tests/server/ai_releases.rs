@@ -12,7 +12,7 @@ const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
 /// A client of a server that requires authentication.
 #[derive(Clone, Copy)]
 struct AiClient<'a> {
-    door: &'a TestServer,
+    server: &'a TestServer,
     token: &'a str,
 }
 
@@ -31,13 +31,13 @@ impl AiClient<'_> {
         let request = format!(
             "{verb} {base}{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\r\n"
         );
-        self.door.send_raw(request).await
+        self.server.send_raw(request).await
     }
 
     async fn request_data(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Value {
-        let answer = self.send(verb, path, fields).await;
-        assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
-        serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
+        let response = self.send(verb, path, fields).await;
+        assert_eq!(response.status, 200, "{verb} {path}: {response:?}");
+        serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()
     }
 
     async fn release(
@@ -61,10 +61,10 @@ impl AiClient<'_> {
     /// Returns the endpoint addresses that are registered for a version.
     async fn addresses(self, version: &str) -> Vec<String> {
         let service = format!("mcp-endpoints@@pay::{version}");
-        let answer = self
+        let response = self
             .send("GET", "/nacos/v1/ns/instance/list", &[("serviceName", &service)])
             .await;
-        let list: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let list: Value = serde_json::from_str(&response.body).expect("JSON");
         let hosts = list["hosts"].as_array().expect("hosts").iter();
         hosts
             .map(|host| host["ip"].as_str().expect("an address").to_owned())
@@ -73,10 +73,10 @@ impl AiClient<'_> {
 
     /// Publishes the proposal that a request has opened.
     async fn publish_proposal(self, proposed: &HttpResponse) {
-        let answer: Value = serde_json::from_str(&proposed.body).expect("JSON");
-        let id = answer["data"]["proposal"]
+        let response: Value = serde_json::from_str(&proposed.body).expect("JSON");
+        let id = response["data"]["proposal"]
             .as_u64()
-            .unwrap_or_else(|| panic!("{answer}"));
+            .unwrap_or_else(|| panic!("{response}"));
         let all = self.request_data("GET", PROPOSALS_PATH, &[]).await;
         let open = all.as_array().expect("a list").iter().find(|it| it["id"] == id);
         let (id, revision) = (id.to_string(), open.expect("it is open")["revision"].to_string());
@@ -90,12 +90,12 @@ async fn direct_endpoint_changes_only_on_commit() {
     let server = server_with_auth().await;
     let token = token(&server, "nacos").await;
     let admin = AiClient {
-        door: &server,
+        server: &server,
         token: &token,
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/pay", "r").await;
     let reader = AiClient {
-        door: &server,
+        server: &server,
         token: &dana,
     };
     let (dry, proposed) = (
@@ -158,12 +158,12 @@ async fn reader_can_propose_prompt_and_agent() {
     let server = server_with_auth().await;
     let token = token(&server, "nacos").await;
     let admin = AiClient {
-        door: &server,
+        server: &server,
         token: &token,
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/*", "r").await;
     let reader = AiClient {
-        door: &server,
+        server: &server,
         token: &dana,
     };
     let card = json!({"name": "it", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://a/", "preferredTransport": "JSONRPC"});
@@ -196,7 +196,7 @@ async fn reader_can_propose_prompt_and_agent() {
 async fn only_operator_can_enable_mcp_server() {
     let server = TestServer::open(&[]).await;
     let anybody = AiClient {
-        door: &server,
+        server: &server,
         token: "",
     };
     let (client, named) = ("/nacos/v3/client/ai/mcp", ("mcpName", "pay"));
@@ -242,7 +242,7 @@ async fn only_operator_can_enable_mcp_server() {
 async fn verbatim_copy_of_mcp_server_has_own_endpoints() {
     let server = TestServer::open(&[]).await;
     let anybody = AiClient {
-        door: &server,
+        server: &server,
         token: "",
     };
     let id = "3f2b8c1e-0000-4000-8000-000000000001";
@@ -276,7 +276,7 @@ async fn private_entry_is_indistinguishable_from_missing() {
     let server = TestServer::open(&settings).await;
     let token = admin_token(&server).await;
     let admin = AiClient {
-        door: &server,
+        server: &server,
         token: &token,
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/other", "rw").await;
@@ -313,20 +313,20 @@ async fn private_entry_is_indistinguishable_from_missing() {
         ("DELETE", "prompt/versions"),
     ] {
         for token in ["", &dana] {
-            let mut answers = Vec::new();
+            let mut responses = Vec::new();
             for name in ["pay", "nosuch"] {
                 let mut fields = ["name", "mcpName", "skillName", "promptKey"]
                     .map(|it| (it, name))
                     .to_vec();
                 fields.extend([("basedOnVersion", "0.0.1"), ("keep", "1")]);
-                let answer = AiClient { door: &server, token }
+                let response = AiClient { server: &server, token }
                     .send(verb, &path.replace("NAME", name), &fields)
                     .await;
-                answers.push((answer.status, answer.body.replace(name, "NAME")));
+                responses.push((response.status, response.body.replace(name, "NAME")));
             }
             assert!(
-                answers[0].0 >= 400 && answers[0] == answers[1],
-                "{path}: {answers:?}"
+                responses[0].0 >= 400 && responses[0] == responses[1],
+                "{path}: {responses:?}"
             );
         }
     }
@@ -338,7 +338,7 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
     let test_server = server_with_auth().await;
     let token = token(&test_server, "nacos").await;
     let admin = AiClient {
-        door: &test_server,
+        server: &test_server,
         token: &token,
     };
     assert_eq!(
@@ -378,8 +378,8 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         admin.release("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
         200
     );
-    let refused = admin.release("PUT", "mcp", "5", "10.0.0.5", &second).await;
-    assert!(refused.body.contains("is already scheduled"), "{refused:?}");
+    let rejected = admin.release("PUT", "mcp", "5", "10.0.0.5", &second).await;
+    assert!(rejected.body.contains("is already scheduled"), "{rejected:?}");
 
     let renamed =
         json!({"id": server["id"], "name": "other", "protocol": "stdio", "versionDetail": {"version": "2"}});
@@ -387,8 +387,8 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         ("serverSpecification", &*renamed.to_string()),
         ("propose", "true"),
     ];
-    let refused = admin.send("PUT", "mcp", &fields).await;
-    assert!(refused.body.contains("cannot rename"), "{refused:?}");
+    let rejected = admin.send("PUT", "mcp", &fields).await;
+    assert!(rejected.body.contains("cannot rename"), "{rejected:?}");
     test_server.close().await;
 }
 
@@ -401,14 +401,14 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
     let server = TestServer::open(&settings).await;
     admin_token(&server).await;
     let stranger = AiClient {
-        door: &server,
+        server: &server,
         token: "",
     };
     let proposed = [("propose", "true")];
-    let refused = stranger
+    let rejected = stranger
         .release("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
         .await;
-    assert!(refused.body.contains("proposals require a login"), "{refused:?}");
+    assert!(rejected.body.contains("proposals require a login"), "{rejected:?}");
     let offered = stranger
         .request_data("GET", "/nacos/v3/client/ai/capabilities", &[])
         .await;

@@ -47,7 +47,7 @@ const EXEMPT_ROUTES: [&str; 18] = [
 /// A request that changes the approval rule or data that clients read.
 struct WritePath {
     name: &'static str,
-    verb: &'static str,
+    method: &'static str,
     route: &'static str,
     query: String,
     kind: &'static str,
@@ -56,13 +56,13 @@ struct WritePath {
 
 fn write_path(
     name: &'static str,
-    verb: &'static str,
+    method: &'static str,
     route: &'static str,
     query: impl Into<String>,
 ) -> WritePath {
     WritePath {
         name,
-        verb,
+        method,
         route,
         query: query.into(),
         kind: "application/x-www-form-urlencoded",
@@ -70,7 +70,7 @@ fn write_path(
     }
 }
 
-fn zip() -> Vec<u8> {
+fn build_zip() -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let options = zip::write::SimpleFileOptions::default();
     zip.start_file("g/a", options).expect("an entry");
@@ -189,7 +189,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
         sent(
             write_path("zip import", "POST", "/v3/admin/cs/config/import", into),
             form,
-            zip(),
+            build_zip(),
         ),
         sent(
             write_path(
@@ -199,7 +199,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
                 into,
             ),
             form,
-            zip(),
+            build_zip(),
         ),
         sent(
             write_path("clone", "POST", "/v3/admin/cs/config/clone", into),
@@ -252,7 +252,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
 async fn send(server: &TestServer, header: &str, way: &WritePath) -> HttpResponse {
     let head = format!(
         "{} /nacos{}?{} HTTP/1.1\r\nhost: x\r\n{header}\r\ncontent-type: {}\r\ncontent-length: {}\r\n\r\n",
-        way.verb,
+        way.method,
         way.route,
         way.query,
         way.kind,
@@ -262,9 +262,9 @@ async fn send(server: &TestServer, header: &str, way: &WritePath) -> HttpRespons
 }
 
 async fn send_ok(server: &TestServer, header: &str, way: WritePath) -> Value {
-    let answer = send(server, header, &way).await;
-    assert_eq!(answer.status, 200, "{} {}: {answer:?}", way.verb, way.route);
-    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = send(server, header, &way).await;
+    assert_eq!(response.status, 200, "{} {}: {response:?}", way.method, way.route);
+    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
     // The old API returns `true`.
     body.get_mut("data").map(Value::take).unwrap_or_default()
 }
@@ -311,7 +311,7 @@ async fn visible_state(server: &TestServer, admin: &str) -> Vec<Value> {
 
 /// Resets the config `a`, one of its gray versions, and the approval rule to their initial state.
 async fn reset_config_and_rule(server: &TestServer, emergency: &str) -> Vec<Value> {
-    let why = "emergencyReason=setting%20up";
+    let reason = "emergencyReason=setting%20up";
     let namespace = write_path(
         "",
         "POST",
@@ -319,7 +319,7 @@ async fn reset_config_and_rule(server: &TestServer, emergency: &str) -> Vec<Valu
         "customNamespaceId=prod&namespaceName=prod",
     );
     let _known = send(server, emergency, &namespace).await;
-    let text = format!("dataId=a&groupName=g&namespaceId=prod&content=one&{why}");
+    let text = format!("dataId=a&groupName=g&namespaceId=prod&content=one&{reason}");
     send_ok(
         server,
         emergency,
@@ -340,11 +340,11 @@ async fn reset_config_and_rule(server: &TestServer, emergency: &str) -> Vec<Valu
             "",
             "POST",
             "/v1/cs/configs",
-            format!("dataId=a&group=g&tenant=prod&content=one&betaIps=10.0.0.9&{why}"),
+            format!("dataId=a&group=g&tenant=prod&content=one&betaIps=10.0.0.9&{reason}"),
         ),
     )
     .await;
-    let rule = format!("namespaceId=prod&rules={ENCODED_APPROVAL_RULE}&{why}");
+    let rule = format!("namespaceId=prod&rules={ENCODED_APPROVAL_RULE}&{reason}");
     send_ok(
         server,
         emergency,
@@ -355,8 +355,8 @@ async fn reset_config_and_rule(server: &TestServer, emergency: &str) -> Vec<Valu
 }
 
 /// Classifies the outcome of a request in one word.
-fn classify_outcome(answer: &str, is_changed: bool) -> &'static str {
-    match (is_changed, answer.contains(APPROVAL_REQUIRED_MESSAGE)) {
+fn classify_outcome(response: &str, is_changed: bool) -> &'static str {
+    match (is_changed, response.contains(APPROVAL_REQUIRED_MESSAGE)) {
         (true, _) => "CHANGED",
         (false, true) => "refused",
         (false, false) => "no right",
@@ -364,7 +364,7 @@ fn classify_outcome(answer: &str, is_changed: bool) -> &'static str {
 }
 
 /// Runs a config command as a CLI user would.
-async fn command(server: &TestServer, dir: &str, token: Option<&str>, arguments: &[&str]) -> String {
+async fn run_config_command(server: &TestServer, dir: &str, token: Option<&str>, arguments: &[&str]) -> String {
     let address = server.address();
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     command
@@ -414,7 +414,7 @@ async fn only_emergency_bypasses_approval_rule() {
     );
     assert_eq!(send(&server, &admin, &grant).await.status, 200);
     let linked = login_token(&server, "lin", "hers").await;
-    let made = send_ok(
+    let created = send_ok(
         &server,
         &admin,
         write_path(
@@ -425,7 +425,7 @@ async fn only_emergency_bypasses_approval_rule() {
         ),
     )
     .await;
-    let api = made["token"].as_str().expect("a token").to_owned();
+    let api = created["token"].as_str().expect("a token").to_owned();
     let night = bearer(&night);
     send_ok(
         &server,
@@ -473,20 +473,20 @@ async fn only_emergency_bypasses_approval_rule() {
     let mut before = reset_config_and_rule(&server, &night).await;
     let count = write_paths("", "").len();
     for at in 0..count {
-        for (column, (who, header, why)) in clients.iter().enumerate() {
+        for (column, (who, header, reason)) in clients.iter().enumerate() {
             let mut way = write_paths(before[0]["id"].as_str().expect("an id"), &other).swap_remove(at);
             if column == 0 {
                 write!(table, "\n{:<28}", way.name).expect("a text");
             }
-            way.query.push_str(why);
-            let answer = send(&server, header, &way).await;
+            way.query.push_str(reason);
+            let response = send(&server, header, &way).await;
             let is_changed = visible_state(&server, &admin).await != before;
-            let became = classify_outcome(&answer.body, is_changed);
+            let became = classify_outcome(&response.body, is_changed);
             write!(table, "{became:<14}").expect("a text");
             assert_eq!(
                 is_changed,
                 *who == "night+why",
-                "{} by {who}: {answer:?}",
+                "{} by {who}: {response:?}",
                 way.name
             );
             if is_changed {
@@ -537,7 +537,7 @@ async fn record_grpc_results(server: &TestServer, token: &str, table: &mut Strin
         tenant: "prod".into(),
         ..ConfigRemoveRequest::default()
     };
-    for (name, answer) in [
+    for (name, response) in [
         (
             "gRPC, publish",
             sdk.send_request_with_headers(&publish, &login).await,
@@ -547,7 +547,7 @@ async fn record_grpc_results(server: &TestServer, token: &str, table: &mut Strin
             sdk.send_request_with_headers(&remove, &login).await,
         ),
     ] {
-        let became = classify_outcome(&answer.body.to_string(), false);
+        let became = classify_outcome(&response.body.to_string(), false);
         writeln!(table, "{name:<28}{became}").expect("a text");
     }
 }
@@ -561,7 +561,7 @@ async fn record_cli_results(
     let file = format!("{dir}/text");
     std::fs::write(&file, "from a file").expect("a file");
     let first = ["config", "history", "a", "-g", "g", "-n", "prod", "--json"];
-    let history = command(server, dir, clients[0].1, &first).await;
+    let history = run_config_command(server, dir, clients[0].1, &first).await;
     let history: Value = serde_json::from_str(&history).expect("JSON");
     let versions = history.as_array().expect("a list");
     // The newest stable version is the current content.
@@ -580,7 +580,7 @@ async fn record_cli_results(
         write!(table, "{name:<28}").expect("a text");
         for (who, token) in clients {
             let arguments = [&["config"][..], &arguments].concat();
-            let reported = command(server, dir, *token, &arguments).await;
+            let reported = run_config_command(server, dir, *token, &arguments).await;
             let became = classify_outcome(&reported, false);
             assert_eq!(became, "refused", "{name} by {who}: {reported}");
             write!(table, "{:<24}", format!("{who}: {became}")).expect("a text");
@@ -591,8 +591,8 @@ async fn record_cli_results(
 
 #[test]
 fn every_config_route_is_covered() {
-    let rights = include_str!("../fixtures/rights.txt");
-    let all = rights.lines().filter_map(|line| {
+    let permissions = include_str!("../fixtures/rights.txt");
+    let all = permissions.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         let (verb, path) = (words.next()?, words.next()?);
         let concerns = [
@@ -609,7 +609,7 @@ fn every_config_route_is_covered() {
     });
     let tried = write_paths("", "")
         .into_iter()
-        .map(|way| format!("{} {}", way.verb, way.route));
+        .map(|way| format!("{} {}", way.method, way.route));
     let known: BTreeSet<String> = tried.chain(EXEMPT_ROUTES.map(str::to_owned)).collect();
     assert_eq!(all.collect::<BTreeSet<_>>(), known);
 }
@@ -625,18 +625,18 @@ async fn dry_run_reports_changes_that_need_approval() {
     let imports = write_paths("0", "0").into_iter();
     for mut import in imports.filter(|way| ["zip import, console", "restore"].contains(&way.name)) {
         import.query.push_str("&dryRun=true");
-        let answer = send(&server, &admin, &import).await;
+        let response = send(&server, &admin, &import).await;
         assert!(
-            answer.body.contains(APPROVAL_REQUIRED_MESSAGE),
-            "{}: {answer:?}",
+            response.body.contains(APPROVAL_REQUIRED_MESSAGE),
+            "{}: {response:?}",
             import.name
         );
         import.query.push_str("&emergencyReason=fire");
-        let answer = send(&server, &admin, &import).await;
-        assert_eq!(answer.status, 200, "{}: {answer:?}", import.name);
+        let response = send(&server, &admin, &import).await;
+        assert_eq!(response.status, 200, "{}: {response:?}", import.name);
         assert!(
-            !answer.body.contains(APPROVAL_REQUIRED_MESSAGE),
-            "{}: {answer:?}",
+            !response.body.contains(APPROVAL_REQUIRED_MESSAGE),
+            "{}: {response:?}",
             import.name
         );
     }
@@ -703,15 +703,15 @@ async fn proposal_is_approved_published_and_audited() {
             format!("id={id}&revision={id}&action={action}"),
         )
     };
-    for (who, action, why) in [
+    for (who, action, reason) in [
         (&reader, "approve", "authorization failed"),
         (&writer, "publish", "needs more approvals"),
         (&reader, "publish", "authorization failed"),
     ] {
-        let refused = send(&server, who, &decide(action)).await;
+        let rejected = send(&server, who, &decide(action)).await;
         assert!(
-            refused.status != 200 && refused.body.contains(why),
-            "{action}: {refused:?}"
+            rejected.status != 200 && rejected.body.contains(reason),
+            "{action}: {rejected:?}"
         );
     }
     send_ok(
@@ -772,11 +772,11 @@ async fn cluster_with_older_nodes_reports_approvals_unsupported() {
     let rule = format!("namespaceId=public&rules={ENCODED_APPROVAL_RULE}");
     let rule = write_path("", "PUT", "/v3/console/rnacos/approvals", rule);
     for way in [open, rule] {
-        let answer = send(&server, "x-none: 1", &way).await;
+        let response = send(&server, "x-none: 1", &way).await;
         let says = "need feature level 3, which is enabled once every node of the cluster runs this version";
         assert!(
-            answer.status == 503 && answer.body.contains(says),
-            "{}: {answer:?}",
+            response.status == 503 && response.body.contains(says),
+            "{}: {response:?}",
             way.route
         );
     }

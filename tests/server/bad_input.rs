@@ -65,9 +65,9 @@ async fn visible_state(server: &TestServer) -> Vec<String> {
         "/nacos/v1/ns/service/list?pageNo=1&pageSize=100".to_owned(),
         "/nacos/v1/ns/operator/switches".to_owned(),
     ] {
-        let answer = server.get(&target).await;
-        assert_eq!(answer.status, 200, "{target}: {answer:?}");
-        seen.push(answer.body);
+        let response = server.get(&target).await;
+        assert_eq!(response.status, 200, "{target}: {response:?}");
+        seen.push(response.body);
     }
     seen
 }
@@ -106,12 +106,12 @@ async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
     let mut socket = TcpStream::connect(server.address()).await.expect("a connection");
     // The server may respond and close the connection before it has received the entire request.
     drop(socket.write_all(request).await);
-    let answer = read_response(&mut socket).await;
-    if answer.header("connection") == Some("close") {
+    let response = read_response(&mut socket).await;
+    if response.header("connection") == Some("close") {
         let mut rest = Vec::new();
         // A reset is acceptable: it happens if the client was still sending data that the server no longer reads.
         drop(with_timeout("the connection ends", socket.read_to_end(&mut rest)).await);
-        assert!(rest.is_empty(), "something follows {answer:?}");
+        assert!(rest.is_empty(), "something follows {response:?}");
     } else {
         let next = "GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
         socket
@@ -119,9 +119,9 @@ async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
             .await
             .expect("an open connection");
         let next = read_response(&mut socket).await;
-        assert_eq!((next.status, next.body.as_str()), (200, "OK"), "after {answer:?}");
+        assert_eq!((next.status, next.body.as_str()), (200, "OK"), "after {response:?}");
     }
-    answer
+    response
 }
 
 fn request_with_query(verb: &str, path: &str, input: &[u8]) -> Vec<u8> {
@@ -154,12 +154,12 @@ fn query_and_form_requests(verb: &str, path: &str, input: &[u8]) -> Vec<Vec<u8>>
     requests
 }
 
-fn assert_error_response(row: &RouteCases, input: &str, answer: &HttpResponse, status: u16, text: &str) {
-    let RouteCases { verb, path, .. } = row;
+fn assert_error_response(row: &RouteCases, input: &str, response: &HttpResponse, status: u16, text: &str) {
+    let RouteCases { method, path, .. } = row;
     let shown = input.get(..120).unwrap_or(input);
     assert!(
-        answer.status == status && answer.body.contains(text),
-        "{verb} {path} {shown:?}: {status} with {text:?} expected, got {answer:?}"
+        response.status == status && response.body.contains(text),
+        "{method} {path} {shown:?}: {status} with {text:?} expected, got {response:?}"
     );
 }
 
@@ -167,9 +167,9 @@ fn assert_error_response(row: &RouteCases, input: &str, answer: &HttpResponse, s
 fn every_route_has_bad_input_cases() {
     let routes: BTreeSet<_> = ROUTES
         .iter()
-        .map(|route| (route.verb.as_str(), route.path))
+        .map(|route| (route.method.as_str(), route.path))
         .collect();
-    let rows: Vec<_> = all_route_cases().iter().map(|row| (row.verb, row.path)).collect();
+    let rows: Vec<_> = all_route_cases().iter().map(|row| (row.method, row.path)).collect();
     let unique: BTreeSet<_> = rows.iter().copied().collect();
     assert_eq!(rows.len(), unique.len(), "two rows for one route");
     assert_eq!(
@@ -180,7 +180,7 @@ fn every_route_has_bad_input_cases() {
         assert!(
             !row.reads || !row.cases.is_empty(),
             "{} {} has no cases",
-            row.verb,
+            row.method,
             row.path
         );
     }
@@ -191,22 +191,22 @@ async fn invalid_parameters_are_reported_and_change_nothing() {
     let (server, before) = populated_server().await;
     for row in all_route_cases() {
         for case in &row.cases {
-            for request in query_and_form_requests(row.verb, row.path, case.input.as_bytes()) {
-                let answer = send(&server, &request).await;
+            for request in query_and_form_requests(row.method, row.path, case.input.as_bytes()) {
+                let response = send(&server, &request).await;
                 // Some errors from Nacos filters are plain text. In API v3 this applies to only one route.
                 let is_v3 = row.path.starts_with("/v3/");
                 let text = if is_v3 { case.text.trim_end() } else { &case.text };
-                assert_error_response(&row, &case.input, &answer, case.status, text);
+                assert_error_response(&row, &case.input, &response, case.status, text);
                 let is_text = !is_v3 && (case.text.ends_with("\r\n") || case.text.contains("exceed"));
                 if error_format(row.path) == ErrorFormat::Coded
                     && !is_text
                     && !case.text.starts_with("caused: ")
                     && case.status >= 400
                 {
-                    let body: serde_json::Value = serde_json::from_str(&answer.body).expect("JSON");
+                    let body: serde_json::Value = serde_json::from_str(&response.body).expect("JSON");
                     assert!(
                         body["code"].is_number() && body["message"].is_string(),
-                        "{answer:?}"
+                        "{response:?}"
                     );
                 }
             }
@@ -215,7 +215,7 @@ async fn invalid_parameters_are_reported_and_change_nothing() {
             visible_state(&server).await,
             before,
             "{} {} changed something",
-            row.verb,
+            row.method,
             row.path
         );
     }
@@ -238,20 +238,20 @@ async fn malformed_requests_are_reported_and_change_nothing() {
     ];
     for row in all_route_cases() {
         for (input, text) in &broken {
-            for request in query_and_form_requests(row.verb, row.path, input) {
-                let answer = send(&server, &request).await;
+            for request in query_and_form_requests(row.method, row.path, input) {
+                let response = send(&server, &request).await;
                 let shown = String::from_utf8_lossy(input);
                 let is_in_line = request
                     .windows(input.len() + 1)
                     .any(|part| part.ends_with(input) && part[0] == b'?');
                 if is_in_line && !input.is_ascii() {
                     // Without a valid request line, hyper rejects the request before the server determines the route.
-                    assert_eq!((answer.status, answer.header("connection")), (400, Some("close")));
+                    assert_eq!((response.status, response.header("connection")), (400, Some("close")));
                 } else {
-                    assert_error_response(&row, &shown, &answer, 400, text);
-                    let coded = serde_json::from_str::<serde_json::Value>(&answer.body)
+                    assert_error_response(&row, &shown, &response, 400, text);
+                    let coded = serde_json::from_str::<serde_json::Value>(&response.body)
                         .is_ok_and(|body| body["code"] == 20_002);
-                    assert_eq!(coded, error_format(row.path) == ErrorFormat::Coded, "{answer:?}");
+                    assert_eq!(coded, error_format(row.path) == ErrorFormat::Coded, "{response:?}");
                 }
             }
         }
@@ -259,7 +259,7 @@ async fn malformed_requests_are_reported_and_change_nothing() {
             visible_state(&server).await,
             before,
             "{} {} changed something",
-            row.verb,
+            row.method,
             row.path
         );
     }
@@ -274,7 +274,7 @@ async fn other_content_types_are_not_parsed_as_forms() {
     let form = "dataId=kept&group=g&content=changed&namespaceId=new&namespaceName=n&customNamespaceId=new";
     for row in all_route_cases()
         .iter()
-        .filter(|row| row.reads && matches!(row.verb, "POST" | "PUT"))
+        .filter(|row| row.reads && matches!(row.method, "POST" | "PUT"))
         // This route has no required parameter.
         .filter(|row| !row.path.ends_with("/smartReloadCluster"))
     {
@@ -287,12 +287,12 @@ async fn other_content_types_are_not_parsed_as_forms() {
             ("\u{7f}", form),
             (FORM_CONTENT_TYPE, all),
         ] {
-            let request = request_with_body(row.verb, row.path, kind, body.as_bytes());
-            let answer = send(&server, &request).await;
+            let request = request_with_body(row.method, row.path, kind, body.as_bytes());
+            let response = send(&server, &request).await;
             assert!(
-                (400..=500).contains(&answer.status),
-                "{} {} {kind}: {answer:?}",
-                row.verb,
+                (400..=500).contains(&response.status),
+                "{} {} {kind}: {response:?}",
+                row.method,
                 row.path
             );
         }
@@ -300,7 +300,7 @@ async fn other_content_types_are_not_parsed_as_forms() {
             visible_state(&server).await,
             before,
             "{} {} changed something",
-            row.verb,
+            row.method,
             row.path
         );
     }
@@ -315,7 +315,7 @@ async fn every_path_rejects_unsupported_methods() {
         let known: Vec<_> = ROUTES
             .iter()
             .filter(|route| route.path == path)
-            .map(|route| route.verb.as_str())
+            .map(|route| route.method.as_str())
             .collect();
         for method in [
             "GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "PROPFIND",
@@ -331,12 +331,12 @@ async fn every_path_rejects_unsupported_methods() {
             if known.contains(&method) || (is_probe && method == "OPTIONS") {
                 continue;
             }
-            let answer = send(
+            let response = send(
                 &server,
                 &request_with_query(method, path, b"dataId=kept&group=g&content=changed"),
             )
             .await;
-            let allowed = answer
+            let allowed = response
                 .header("allow")
                 .expect("Allow")
                 .split(", ")
@@ -344,27 +344,27 @@ async fn every_path_rejects_unsupported_methods() {
             assert_eq!(allowed, known.iter().copied().collect(), "{method} {path}");
             if path.starts_with("/v1/ns/") {
                 let text = format!("no such api:{method}:/nacos{path}");
-                assert_eq!((answer.status, &answer.body), (501, &text));
+                assert_eq!((response.status, &response.body), (501, &text));
                 continue;
             }
             if path.starts_with("/v3/console/") {
                 let text = format!("caused: Request method &#39;{method}&#39; is not supported;");
-                assert_eq!((answer.status, &answer.body), (500, &text), "{method} {path}");
+                assert_eq!((response.status, &response.body), (500, &text), "{method} {path}");
                 continue;
             }
             if path.starts_with("/v3/") {
-                assert_eq!(answer.status, 405, "{method} {path}: {answer:?}");
+                assert_eq!(response.status, 405, "{method} {path}: {response:?}");
                 continue;
             }
             let text = format!("caused: Request method &#39;{method}&#39; not supported;");
             match error_format(path) {
-                ErrorFormat::Plain => assert_eq!(answer.status, 405, "{method} {path}: {answer:?}"),
+                ErrorFormat::Plain => assert_eq!(response.status, 405, "{method} {path}: {response:?}"),
                 ErrorFormat::Text => {
-                    assert_eq!((answer.status, &answer.body), (500, &text), "{method} {path}")
+                    assert_eq!((response.status, &response.body), (500, &text), "{method} {path}")
                 }
                 ErrorFormat::Coded => {
                     let body = format!(r#"{{"code":500,"message":"{text}","data":null}}"#);
-                    assert_eq!((answer.status, answer.body), (500, body), "{method} {path}");
+                    assert_eq!((response.status, response.body), (500, body), "{method} {path}");
                 }
             }
         }
@@ -377,34 +377,34 @@ async fn every_path_rejects_unsupported_methods() {
 async fn every_route_rejects_oversized_requests() {
     let (server, before) = populated_server().await;
     for row in all_route_cases() {
-        let RouteCases { verb, path, .. } = row;
+        let RouteCases { method, path, .. } = row;
         let announced =
-            format!("{verb} /nacos{path} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
-        let answer = send(&server, announced.as_bytes()).await;
+            format!("{method} /nacos{path} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
+        let response = send(&server, announced.as_bytes()).await;
         assert_eq!(
-            (answer.status, answer.header("connection")),
+            (response.status, response.header("connection")),
             (413, Some("close")),
-            "{verb} {path}"
+            "{method} {path}"
         );
-        let line = if matches!(verb, "POST" | "PUT") {
+        let line = if matches!(method, "POST" | "PUT") {
             1_100_000
         } else {
             70_000
         };
-        let answer = send(
+        let response = send(
             &server,
-            &request_with_query(verb, path, "x".repeat(line).as_bytes()),
+            &request_with_query(method, path, "x".repeat(line).as_bytes()),
         )
         .await;
-        assert_eq!(answer.status, 414, "{verb} {path}");
+        assert_eq!(response.status, 414, "{method} {path}");
         let headers = format!(
-            "{verb} /nacos{path} HTTP/1.1\r\nhost: x\r\nx: {}\r\n\r\n",
+            "{method} /nacos{path} HTTP/1.1\r\nhost: x\r\nx: {}\r\n\r\n",
             "y".repeat(17 << 10)
         );
         assert_eq!(
             send(&server, headers.as_bytes()).await.status,
             431,
-            "{verb} {path}"
+            "{method} {path}"
         );
     }
     assert_eq!(visible_state(&server).await, before);
@@ -450,14 +450,14 @@ async fn errors_truncate_echoed_input() {
     {
         for name in names {
             let input = format!("{name}={large}&{rest}");
-            let answer = send(&server, &request_with_query(row.verb, row.path, input.as_bytes())).await;
-            let is_short = answer.status < 400 || answer.body.len() < 4_096;
+            let response = send(&server, &request_with_query(row.method, row.path, input.as_bytes())).await;
+            let is_short = response.status < 400 || response.body.len() < 4_096;
             assert!(
                 is_short,
                 "{} {} {name}: {} bytes",
-                row.verb,
+                row.method,
                 row.path,
-                answer.body.len()
+                response.body.len()
             );
         }
     }
@@ -477,25 +477,25 @@ async fn invalid_headers_are_reported() {
             body.len()
         )
     };
-    let answer = send(
+    let response = send(
         &server,
         with(listener, "Long-Pulling-Timeout: soon", body).as_bytes(),
     )
     .await;
     assert_eq!(
-        (answer.status, answer.body.as_str()),
+        (response.status, response.body.as_str()),
         (400, "caused: For input string: \"soon\";")
     );
     let publish = "dataId=kept&group=g&content=changed";
-    let answer = send(
+    let response = send(
         &server,
         with("/v1/cs/configs", "casMd5: nonsense", publish).as_bytes(),
     )
     .await;
-    assert_eq!(answer.status, 500, "{}", answer.body);
+    assert_eq!(response.status, 500, "{}", response.body);
     let long = format!("betaIps: {}", "1".repeat(1_025));
-    let answer = send(&server, with("/v1/cs/configs", &long, publish).as_bytes()).await;
-    assert_eq!(answer.status, 400);
+    let response = send(&server, with("/v1/cs/configs", &long, publish).as_bytes()).await;
+    assert_eq!(response.status, 400);
     assert_eq!(visible_state(&server).await, before);
     assert_no_panics_and_close(server).await;
 }

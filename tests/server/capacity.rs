@@ -8,9 +8,9 @@ use support::wait::wait_until;
 
 /// Returns the only cluster member, as the console gets it.
 async fn only_member_status(server: &TestServer) -> Value {
-    let answer = server.get("/nacos/v3/console/rnacos/members").await;
-    let mut answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-    answer["data"][0].take()
+    let response = server.get("/nacos/v3/console/rnacos/members").await;
+    let mut response: Value = serde_json::from_str(&response.body).expect("JSON");
+    response["data"][0].take()
 }
 
 /// Returns the usage and the limit of a quota.
@@ -114,15 +114,15 @@ async fn configs_over_memory_limit_are_rejected_but_replaceable() {
         server.post("/nacos/v1/cs/configs", &form).await
     };
     let mut count = 0;
-    let refusal = loop {
-        let answer = publish(count).await;
-        if answer.body != "true" {
-            break answer;
+    let rejection = loop {
+        let response = publish(count).await;
+        if response.body != "true" {
+            break response;
         }
         count += 1;
         assert!(count < 100, "there is no limit");
     };
-    assert!(refusal.body.contains("RNACOS_MEMORY"), "{}", refusal.body);
+    assert!(rejection.body.contains("RNACOS_MEMORY"), "{}", rejection.body);
     assert_eq!(publish(0).await.body, "true");
     server.close().await;
 }

@@ -24,7 +24,7 @@ struct Suite {
     /// Context path of the requests. The console of Nacos 3 has none.
     context: &'static str,
     cases: &'static str,
-    answers: &'static str,
+    responses: &'static str,
 }
 
 macro_rules! suite {
@@ -33,7 +33,7 @@ macro_rules! suite {
             name: $name,
             context: $context,
             cases: include_str!(concat!("../suites/oracle/cases_", $name, ".json")),
-            answers: include_str!(concat!("../suites/oracle/oracle_", $name, ".json")),
+            responses: include_str!(concat!("../suites/oracle/oracle_", $name, ".json")),
         }
     };
 }
@@ -94,7 +94,7 @@ async fn v3_responses_match_newer_nacos_versions() {
         let node = Node::start(&auth_settings(is_guarded)).await;
         let mut pass = ReplayPass::new(node.server.http_address(), "/nacos", "newest");
         pass.wait_for_login("nacos", "nacos").await;
-        let found = newest::differences(list, &mut pass).await;
+        let found = newest::collect_differences(list, &mut pass).await;
         assert!(found.is_empty(), "{}", found.join("\n"));
         node.stop().await;
     }
@@ -103,7 +103,7 @@ async fn v3_responses_match_newer_nacos_versions() {
 /// A server with its data directory.
 struct Node {
     server: rnacos::server::Server,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl Node {
@@ -120,7 +120,7 @@ impl Node {
         let server = rnacos::server::Server::start(settings).await.expect("a server");
         Node {
             server,
-            _folder: directory,
+            _dir: directory,
         }
     }
 
@@ -180,25 +180,25 @@ async fn replay_suite(
     pass.wait_for_login("nacos", "nacos").await;
 
     let cases: Vec<Value> = serde_json::from_str(suite.cases).expect("cases");
-    let recording: Value = serde_json::from_str(suite.answers).expect("answers");
+    let recording: Value = serde_json::from_str(suite.responses).expect("answers");
     let shown = std::env::var("REPLAY").ok();
     for case in cases.into_iter().map(Case) {
         let recorded = &recording["answers"][case.name()];
         let recorded = (!recorded.is_null()).then_some(RecordedResponse(recorded));
-        let agrees = |answer: &replay::NormalizedResponse| {
+        let agrees = |response: &replay::NormalizedResponse| {
             recorded
                 .as_ref()
-                .is_none_or(|recorded| diff(&case, recorded, answer, Strictness::Strict).is_empty())
+                .is_none_or(|recorded| diff(&case, recorded, response, Strictness::Strict).is_empty())
         };
-        let answer = pass.send(&case, agrees).await;
+        let response = pass.send(&case, agrees).await;
         let is_scored = |recorded: &&RecordedResponse<'_>| case.is_scored() && !recorded.is_disabled_path();
         let Some(recorded) = recorded.as_ref().filter(is_scored) else {
             continue;
         };
-        let mut strict = diff(&case, recorded, &answer, Strictness::Strict);
+        let mut strict = diff(&case, recorded, &response, Strictness::Strict);
         strict.retain(|difference| !is_field_of_newer_nacos(&case, difference));
         let unlisted = strict.iter().filter_map(|difference| extra_field(difference));
-        let unlisted = unlisted.filter(|field| !is_allowed_extra_field(&case, field) && answer.status < 400);
+        let unlisted = unlisted.filter(|field| !is_allowed_extra_field(&case, field) && response.status < 400);
         failures.extend(unlisted.map(|field| {
             format!(
                 "{} {}: the field {field} is not in EXTRA",
@@ -209,7 +209,7 @@ async fn replay_suite(
         if shown.as_deref() == Some(case.group()) && !strict.is_empty() {
             eprintln!("{}: {}", case.name(), strict.join("; "));
         }
-        let lenient = diff(&case, recorded, &answer, Strictness::Lenient);
+        let lenient = diff(&case, recorded, &response, Strictness::Lenient);
         let is_known = KNOWN_DIFFERENCES.iter().any(|(name, _)| *name == case.name());
         if case.is_anonymous_list() {
             continue;

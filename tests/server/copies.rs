@@ -59,7 +59,7 @@ fn every_attribute() -> Vec<(&'static str, String)> {
 
 struct CopyFixture {
     server: Server,
-    _folder: TempDir,
+    _dir: TempDir,
 }
 
 impl CopyFixture {
@@ -75,7 +75,7 @@ impl CopyFixture {
         let server = Server::start(Settings::with(&settings).expect("settings"));
         let shop = CopyFixture {
             server: server.await.expect("a server"),
-            _folder: dir,
+            _dir: dir,
         };
         let level = format!("rnacos_feature_level {FEATURE_LEVEL_MAX}");
         wait_until(&level, async || {
@@ -99,9 +99,9 @@ impl CopyFixture {
             .expect("a connection");
         tokio::spawn(connection);
         let what = request.uri().to_string();
-        let answer = sender.send_request(request).await.expect("an answer");
-        let status = answer.status();
-        let body = answer.into_body().collect().await.expect("a body").to_bytes();
+        let response = sender.send_request(request).await.expect("an answer");
+        let status = response.status();
+        let body = response.into_body().collect().await.expect("a body").to_bytes();
         assert_eq!(status, 200, "{what}: {}", body_to_string(&body));
         body
     }
@@ -161,7 +161,7 @@ impl CopyFixture {
         );
     }
 
-    async fn clone(&self, path: &str) {
+    async fn clone_config(&self, path: &str) {
         let chosen = json!([{"cfgId": self.config_id("from").await}]).to_string();
         let request = http::Request::post(format!("/nacos{path}"))
             .header("host", "x")
@@ -213,12 +213,12 @@ fn body_to_string(body: &[u8]) -> String {
 }
 
 fn response_data(path: &str, body: &[u8]) -> Value {
-    let answer: Value = serde_json::from_slice(body).expect("JSON");
+    let response: Value = serde_json::from_slice(body).expect("JSON");
     assert!(
-        [0, 200].map(Value::from).contains(&answer["code"]),
-        "{path}: {answer}"
+        [0, 200].map(Value::from).contains(&response["code"]),
+        "{path}: {response}"
     );
-    answer["data"].clone()
+    response["data"].clone()
 }
 
 fn config_key_params(namespace: &str) -> Vec<(&str, &str)> {
@@ -247,7 +247,7 @@ async fn copies_preserve_empty_attribute_values() {
     let original = shop.content_and_attributes("from").await;
     let texts = ["schema", "desc", "use"].map(|name| original.1[name].clone());
     assert_eq!(texts, [json!(""), json!(""), Value::Null]);
-    shop.clone("/v3/admin/cs/config/clone?namespaceId=to").await;
+    shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to").await;
     assert_eq!(shop.content_and_attributes("to").await, original, "clone");
     let file = shop
         .send("GET", "/v3/admin/cs/config/export", &config_key_params("from"))
@@ -304,10 +304,10 @@ async fn every_copy_method_preserves_all_attributes() {
         shop.request_data("DELETE", "/v3/admin/cs/config", &config_key_params("to"))
             .await;
         match way {
-            "clone, v1" => shop.clone("/v1/cs/configs?clone=true&tenant=to").await,
-            "clone, v3" => shop.clone("/v3/admin/cs/config/clone?namespaceId=to").await,
+            "clone, v1" => shop.clone_config("/v1/cs/configs?clone=true&tenant=to").await,
+            "clone, v3" => shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to").await,
             "clone, console" => {
-                shop.clone("/v3/console/cs/config/clone?targetNamespaceId=to")
+                shop.clone_config("/v3/console/cs/config/clone?targetNamespaceId=to")
                     .await
             }
             "export and import, v1" => {

@@ -18,15 +18,15 @@ use tokio::net::{TcpStream, UdpSocket};
 const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
 /// A DNS port on loopback.
-struct Port {
+struct DnsPort {
     address: SocketAddr,
     number: String,
 }
 
-impl Port {
-    fn free() -> Port {
+impl DnsPort {
+    fn free() -> DnsPort {
         let port = support::ports::free();
-        Port {
+        DnsPort {
             address: (Ipv4Addr::LOCALHOST, port).into(),
             number: port.to_string(),
         }
@@ -127,7 +127,7 @@ async fn get_data(server: &TestServer, target: &str) -> Value {
 
 #[tokio::test]
 async fn dns_responses_track_registry() {
-    let port = Port::free();
+    let port = DnsPort::free();
     let server = TestServer::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
     port.wait_for_response_code("orders.nacos.", ResponseCode::NXDomain)
         .await;
@@ -176,7 +176,7 @@ async fn dns_responses_track_registry() {
 
 #[tokio::test]
 async fn only_listed_namespaces_are_served_with_auth() {
-    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a folder")), Port::free());
+    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a folder")), DnsPort::free());
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting()]).await;
     wait_until("a persistent instance", async || {
         let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
@@ -212,7 +212,7 @@ async fn only_listed_namespaces_are_served_with_auth() {
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
-    let (dir, port) = (tempfile::tempdir().expect("a folder"), Port::free());
+    let (dir, port) = (tempfile::tempdir().expect("a folder"), DnsPort::free());
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &dir.path().to_string_lossy()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -240,7 +240,7 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
 
 #[tokio::test]
 async fn idle_connections_are_evicted_for_new_ones() {
-    let port = Port::free();
+    let port = DnsPort::free();
     let server = TestServer::open(&[port.setting()]).await;
     let mut open = Vec::new();
     for _ in 0..260 {
@@ -263,7 +263,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
 #[tokio::test]
 async fn resolver_gets_all_responses_under_pressure() {
     const QUERY_NAME: &str = "1-2-3-4.addr.nacos.";
-    let port = Port::free();
+    let port = DnsPort::free();
     let server = TestServer::open(&[port.setting()]).await;
     // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
@@ -295,7 +295,7 @@ async fn resolver_gets_all_responses_under_pressure() {
 
 #[tokio::test]
 async fn console_gets_dns_name_or_reason_it_is_unavailable() {
-    let port = Port::free();
+    let port = DnsPort::free();
     let server = TestServer::open(&[
         CONSOLE_AUTH_DISABLED,
         port.setting(),

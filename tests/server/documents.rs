@@ -25,9 +25,9 @@ async fn send(server: &TestServer, method: &str, target: &str) -> HttpResponse {
         .await
 }
 
-fn response_data(answer: HttpResponse) -> Value {
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
+fn response_data(response: HttpResponse) -> Value {
+    assert_eq!(response.status, 200, "{}", response.body);
+    serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()
 }
 
 /// Sends all requests concurrently.
@@ -157,10 +157,10 @@ async fn unreadable_value_is_error_until_replaced() {
         ("POST", &format!("{QUOTA_PATH}&quota=7")),
         ("GET", WEBHOOKS_PATH),
     ] {
-        let answer = send(&test_server, method, target).await;
+        let response = send(&test_server, method, target).await;
         assert!(
-            answer.body.contains("is invalid: set it again") && !answer.body.contains("hunter2"),
-            "{target}: {answer:?}"
+            response.body.contains("is invalid: set it again") && !response.body.contains("hunter2"),
+            "{target}: {response:?}"
         );
     }
     assert!(

@@ -49,7 +49,7 @@ async fn wait_for_level(cluster: &Cluster, wanted: u32) {
 
 async fn restart(cluster: &mut Cluster, id: u64, feature_level: u32) {
     let node = cluster
-        .take(id)
+        .take_node(id)
         .stop_keeping_data()
         .await
         .with_tuning(tuning_for_feature_level(feature_level));
@@ -71,10 +71,10 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
     wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
 
-    let stopped = cluster.take(3).stop_keeping_data().await;
+    let stopped = cluster.take_node(3).stop_keeping_data().await;
     let old = stopped.with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL));
-    let refused = old.try_start().await.err().expect("it is too old");
-    let sentence = format!("{refused:#}");
+    let rejected = old.try_start().await.err().expect("it is too old");
+    let sentence = format!("{rejected:#}");
     assert!(
         sentence.contains(&format!("is at feature level {NEW_FEATURE_LEVEL}"))
             && sentence.contains(&format!("supports levels up to {OLD_FEATURE_LEVEL}")),
@@ -83,8 +83,8 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
     let stranger = Node::fresh(4)
         .with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL))
         .joining(cluster.peer_address());
-    let refused = stranger.try_start().await.err().expect("it is too old");
-    let sentence = format!("{refused:#}");
+    let rejected = stranger.try_start().await.err().expect("it is too old");
+    let sentence = format!("{rejected:#}");
     assert!(
         sentence.contains(&format!("is at feature level {NEW_FEATURE_LEVEL}"))
             && sentence.contains(&format!("levels up to {OLD_FEATURE_LEVEL}")),
@@ -114,11 +114,11 @@ async fn single_node_raises_level_automatically() {
 async fn one_member_pins_cluster_level_until_unpinned() {
     let mut cluster = Cluster::start_with_voters(2, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
     let mut held = cluster
-        .take(2)
+        .take_node(2)
         .stop_keeping_data()
         .await
         .with_tuning(tuning_for_feature_level(NEW_FEATURE_LEVEL));
-    held.held = Some(OLD_FEATURE_LEVEL);
+    held.feature_level_max = Some(OLD_FEATURE_LEVEL);
     cluster.add(held.try_start().await.expect("it starts"));
     cluster.wait_until_applied().await;
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
@@ -128,8 +128,8 @@ async fn one_member_pins_cluster_level_until_unpinned() {
         wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
         restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
     }
-    let mut released = cluster.take(2).stop_keeping_data().await;
-    released.held = None;
+    let mut released = cluster.take_node(2).stop_keeping_data().await;
+    released.feature_level_max = None;
     cluster.add(released.try_start().await.expect("it starts"));
     wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;

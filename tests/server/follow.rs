@@ -21,9 +21,9 @@ use support::wait::{TEST_TIMEOUT, wait_until};
 
 const SYNC_PATH: &str = "/nacos/v3/console/rnacos/follow";
 
-async fn status(server: &TestServer) -> Value {
-    let answer = server.get(SYNC_PATH).await;
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+async fn sync_status(server: &TestServer) -> Value {
+    let response = server.get(SYNC_PATH).await;
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -42,14 +42,14 @@ async fn start_sync(server: &TestServer, nacos: &MockNacos) {
 
 async fn publish(server: &TestServer, group: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&group={group}&content={content}");
-    let answer = server.post("/nacos/v1/cs/configs", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v1/cs/configs", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
-async fn config(server: &TestServer, group: &str, data_id: &str) -> Option<String> {
+async fn read_config(server: &TestServer, group: &str, data_id: &str) -> Option<String> {
     let target = format!("/nacos/v1/cs/configs?dataId={data_id}&group={group}");
-    let answer = server.get(&target).await;
-    (answer.status == 200).then_some(answer.body)
+    let response = server.get(&target).await;
+    (response.status == 200).then_some(response.body)
 }
 
 /// Ports and weights of the instances that local subscribers see.
@@ -67,19 +67,19 @@ async fn visible_instances(server: &TestServer, service: &str) -> Vec<(u64, f64)
 }
 
 async fn request(server: &TestServer, verb: &str, target: &str) {
-    let answer = server
+    let response = server
         .send_raw(format!(
             "{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         ))
         .await;
-    assert_eq!(answer.status, 200, "{verb} {target}: {}", answer.body);
+    assert_eq!(response.status, 200, "{verb} {target}: {}", response.body);
 }
 
 /// Waits for one more config sync pass, by publishing a marker config and waiting until it is copied.
 async fn wait_for_config_sync_pass(server: &TestServer, nacos: &MockNacos, mark: &str) {
     nacos.publish("g", mark, mark);
     wait_until("the configs are compared", async || {
-        config(server, "g", mark).await.as_deref() == Some(mark)
+        read_config(server, "g", mark).await.as_deref() == Some(mark)
     })
     .await;
 }
@@ -106,18 +106,18 @@ async fn configs_sync_in_both_directions() {
     publish(&server, "mapping", "com.shop.Order", "shop,order").await;
     start_sync(&server, &nacos).await;
     wait_until("both sides have all configs", async || {
-        config(&server, "g", "theirs").await.as_deref() == Some("1")
-            && config(&server, "g", "both").await.as_deref() == Some("there")
+        read_config(&server, "g", "theirs").await.as_deref() == Some("1")
+            && read_config(&server, "g", "both").await.as_deref() == Some("there")
             && nacos.config("g", "ours").as_deref() == Some("2")
     })
     .await;
     wait_until("the applications of both sides are listed", async || {
         let merged = Some("order,pay,shop".to_owned());
-        config(&server, "mapping", "com.shop.Order").await == merged
+        read_config(&server, "mapping", "com.shop.Order").await == merged
             && nacos.config("mapping", "com.shop.Order") == merged
     })
     .await;
-    let lost = status(&server).await["lost"].clone();
+    let lost = sync_status(&server).await["lost"].clone();
     assert_eq!(lost[0]["dataId"], "both", "{lost}");
     let history = "/nacos/v1/cs/history?search=accurate&dataId=both&group=g&pageNo=1&pageSize=9";
     assert!(server.get(history).await.body.contains("\"totalCount\":2"));
@@ -126,7 +126,7 @@ async fn configs_sync_in_both_directions() {
     nacos.publish("g", "ours", "4");
     wait_until("later changes go both ways", async || {
         nacos.config("g", "theirs").as_deref() == Some("3")
-            && config(&server, "g", "ours").await.as_deref() == Some("4")
+            && read_config(&server, "g", "ours").await.as_deref() == Some("4")
     })
     .await;
     request(&server, "DELETE", "/nacos/v1/cs/configs?dataId=theirs&group=g").await;
@@ -137,32 +137,32 @@ async fn configs_sync_in_both_directions() {
     })
     .await;
     wait_for_config_sync_pass(&server, &nacos, "mark").await;
-    assert_eq!(status(&server).await["lost"], lost, "nobody has looked at it yet");
+    assert_eq!(sync_status(&server).await["lost"], lost, "nobody has looked at it yet");
     request(&server, "PUT", &format!("{SYNC_PATH}?action=dismiss")).await;
-    assert_eq!(status(&server).await["lost"], json!([]));
+    assert_eq!(sync_status(&server).await["lost"], json!([]));
 
     // A second cluster must not sync with the same registry.
     let other = start_server().await;
     let form = format!("url={}", nacos.url);
     wait_until("the other cluster is refused", async || {
-        let refused = other.post(SYNC_PATH, &form).await;
-        refused.status == 400 && refused.body.contains("is already syncing with that registry")
+        let rejected = other.post(SYNC_PATH, &form).await;
+        rejected.status == 400 && rejected.body.contains("is already syncing with that registry")
     })
     .await;
     other.close().await;
 
     request(&server, "PUT", &format!("{SYNC_PATH}?action=pause")).await;
     let finish = format!("DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    let refused = server.send_raw(&finish).await.body;
+    let rejected = server.send_raw(&finish).await.body;
     assert!(
-        refused.contains(r#""service":"copying""#) && refused.contains("paused"),
-        "{refused}"
+        rejected.contains(r#""service":"copying""#) && rejected.contains("paused"),
+        "{rejected}"
     );
     request(&server, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
     request(&server, "DELETE", SYNC_PATH).await;
-    wait_until("nothing is followed", async || status(&server).await.is_null()).await;
+    wait_until("nothing is followed", async || sync_status(&server).await.is_null()).await;
     assert_eq!(nacos.config("DEFAULT_GROUP", "rnacos.follow"), None);
-    assert_eq!(config(&server, "g", "ours").await.as_deref(), Some("4"));
+    assert_eq!(read_config(&server, "g", "ours").await.as_deref(), Some("4"));
     server.close().await;
 }
 
@@ -235,15 +235,15 @@ async fn migrating_applications_stay_visible_on_both_sides() {
         visible_instances(&server, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
-    let answer = server
+    let response = server
         .send_raw(format!(
             "DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         ))
         .await;
     assert!(
-        answer.body.contains("10.0.0.1:3"),
+        response.body.contains("10.0.0.1:3"),
         "somebody is still there: {}",
-        answer.body
+        response.body
     );
     server.close().await;
 }
@@ -280,7 +280,7 @@ async fn longest_double_listing() -> Duration {
         }
     };
     wait_until("all have a copy here", async || {
-        status(&server).await["copiesHere"] == SERVICE_COUNT
+        sync_status(&server).await["copiesHere"] == SERVICE_COUNT
     })
     .await;
     for port in 1..=SERVICE_COUNT {
@@ -299,10 +299,10 @@ async fn longest_double_listing() -> Duration {
     }
     wait_until("no copy is left there", async || {
         beat().await;
-        status(&server).await["copiesThere"] == 0
+        sync_status(&server).await["copiesThere"] == 0
     })
     .await;
-    let longest = nacos.state().doubled_for;
+    let longest = nacos.state().longest_duplicate;
     assert!(longest > Duration::ZERO, "nothing was listed twice");
     server.close().await;
     longest
@@ -351,15 +351,15 @@ async fn operator_confirms_mass_removal_and_can_narrow_sync() {
         nacos.disconnect("10.0.0.1", port);
     }
     wait_until("the removals wait", async || {
-        status(&server).await["instanceRemovals"]["unconfirmed"] == 3
+        sync_status(&server).await["instanceRemovals"]["unconfirmed"] == 3
     })
     .await;
     assert_eq!(visible_instances(&server, "shop").await.len(), 4);
     for action in ["pause", "confirm", "resume"] {
-        let before = status(&server).await["sinceMs"].clone();
+        let before = sync_status(&server).await["sinceMs"].clone();
         request(&server, "PUT", &format!("{SYNC_PATH}?action={action}")).await;
         wait_until("the follower has begun anew", async || {
-            status(&server).await["sinceMs"] != before
+            sync_status(&server).await["sinceMs"] != before
         })
         .await;
     }
@@ -382,8 +382,8 @@ async fn another_cluster_can_take_over_sync() {
     let (nacos, unused) = (MockNacos::start(), MockNacos::start());
     let (first, second) = (start_server().await, start_server().await);
     start_sync(&first, &nacos).await;
-    let refused = first.post(SYNC_PATH, &format!("url={}", unused.url)).await;
-    assert_eq!(refused.status, 400, "{}", refused.body);
+    let rejected = first.post(SYNC_PATH, &format!("url={}", unused.url)).await;
+    assert_eq!(rejected.status, 400, "{}", rejected.body);
     assert_eq!(unused.config("DEFAULT_GROUP", "rnacos.follow"), None);
 
     let instance = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1";
@@ -399,7 +399,7 @@ async fn another_cluster_can_take_over_sync() {
     })
     .await;
     wait_until("the first one pauses", async || {
-        let status = status(&first).await;
+        let status = sync_status(&first).await;
         status["phase"] == "paused" && status["displacedBy"] != ""
     })
     .await;
@@ -458,7 +458,7 @@ async fn sync_fails_over_before_synced_instances_expire() {
     .await;
 
     let leader = cluster.leader().await;
-    cluster.take(leader).stop().await;
+    cluster.take_node(leader).stop().await;
     let left = cluster.http_addresses();
     let beats = nacos.heartbeat_count("10.0.0.1:2");
     wait_until("a successor keeps the copy alive", async || {

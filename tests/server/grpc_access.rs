@@ -264,18 +264,18 @@ async fn node_without_users_rejects_like_starting_node() {
         group: "g".into(),
         ..ConfigQueryRequest::default()
     };
-    let refused = [
+    let rejected = [
         client.send_request(&query).await,
         client.send_request(&publish("1")).await,
         client.send_request(&listen()).await,
         client.send_request(&register(1)).await,
         client.send_request(&subscribe()).await,
     ];
-    for answer in refused {
-        assert_eq!(answer.body["errorCode"], 300, "{answer:?}");
+    for response in rejected {
+        assert_eq!(response.body["errorCode"], 300, "{response:?}");
         // In a config response type, error code 300 would mean that the config does not exist.
-        let is_about_configs = answer.type_name.starts_with("Config");
-        assert!(!is_about_configs, "{answer:?}");
+        let is_about_configs = response.type_name.starts_with("Config");
+        assert!(!is_about_configs, "{response:?}");
     }
     server.close().await;
 }

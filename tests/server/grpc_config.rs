@@ -114,17 +114,17 @@ async fn missing_config_uses_typed_response_with_all_numeric_fields() {
 async fn invalid_parameters_get_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let check = |answer: requests::GrpcResponse, type_name: &str| {
-        assert_eq!(answer.type_name, type_name);
+    let check = |response: requests::GrpcResponse, type_name: &str| {
+        assert_eq!(response.type_name, type_name);
         assert_eq!(
             (
-                &answer.body["resultCode"],
-                &answer.body["errorCode"],
-                &answer.body["success"]
+                &response.body["resultCode"],
+                &response.body["errorCode"],
+                &response.body["success"]
             ),
             (&json!(500), &json!(400), &json!(false))
         );
-        let message = answer.body["message"].as_str().unwrap_or_default();
+        let message = response.body["message"].as_str().unwrap_or_default();
         assert!(message.starts_with("Param check invalid:"), "{message}");
     };
     for data_id in ["", " ", "a b", "名", &"d".repeat(257)] {
@@ -230,22 +230,22 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
             let mut client = node.client().await;
             racers.push(tokio::spawn(async move {
                 let content = format!("{round} {racer}");
-                let answer = client
+                let response = client
                     .send_request(&compare(content.clone(), MD5_OF_CONTENT_1))
                     .await;
-                (content, answer)
+                (content, response)
             }));
         }
         let mut winners = Vec::new();
         for racer in racers {
-            let (content, answer) = racer.await.expect("no panic");
-            assert_eq!(answer.type_name, "ConfigPublishResponse");
-            if answer.body["resultCode"] == 200 {
+            let (content, response) = racer.await.expect("no panic");
+            assert_eq!(response.type_name, "ConfigPublishResponse");
+            if response.body["resultCode"] == 200 {
                 winners.push(content);
                 continue;
             }
             assert_eq!(
-                answer.body,
+                response.body,
                 json!({"resultCode": 500, "errorCode": 500, "success": false,
                     "message": "Cas publish fail, server md5 may have changed."})
             );
@@ -280,8 +280,8 @@ async fn concurrent_create_if_absent_has_one_winner() {
             }));
         }
         let mut winners = Vec::new();
-        for (racer, answer) in racers.into_iter().enumerate() {
-            if answer.await.expect("no panic") {
+        for (racer, response) in racers.into_iter().enumerate() {
+            if response.await.expect("no panic") {
                 winners.push(racer.to_string());
             }
         }
@@ -308,27 +308,27 @@ async fn listen_returns_changed_keys_as_client_spelled_them() {
             ("never", "", ""),
         ])
     };
-    let answer = client.send_request(&request).await;
-    assert_eq!(answer.type_name, "ConfigChangeBatchListenResponse");
+    let response = client.send_request(&request).await;
+    assert_eq!(response.type_name, "ConfigChangeBatchListenResponse");
     let key = |data_id: &str, tenant: &str| json!({"group": "g", "dataId": data_id, "tenant": tenant});
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "requestId": "9",
             "changedConfigs": [key("old", "public"), key("old", "PUBLIC"), key("gone", "")]})
     );
     // The format of the Java SDK: without tenant, MD5 and `listen`.
     let body = br#"{"configListenContexts":[{"group":"g","dataId":"same","tenant":null,"md5":null}]}"#;
-    let answer = client
+    let response = client
         .send_raw_request(ConfigBatchListenRequest::TYPE, body)
         .await;
-    assert_eq!(answer.body["changedConfigs"], json!([key("same", "")]));
+    assert_eq!(response.body["changedConfigs"], json!([key("same", "")]));
     let stop = ConfigBatchListenRequest {
         listen: false,
         ..batch_listen_request(&[("same", "", ""), ("old", "", ""), ("unknown", "", "")])
     };
-    let answer = client.send_request(&stop).await;
+    let response = client.send_request(&stop).await;
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "changedConfigs": []})
     );
     node.stop().await;
@@ -472,10 +472,10 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
         initializing: true,
         ..ConfigFuzzyWatchRequest::default()
     };
-    let answer = client.send_request(&watch).await;
-    assert_eq!(answer.type_name, "ConfigFuzzyWatchResponse");
+    let response = client.send_request(&watch).await;
+    assert_eq!(response.type_name, "ConfigFuzzyWatchResponse");
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true})
     );
     let mut reported = Vec::new();
@@ -547,18 +547,18 @@ async fn fuzzy_watch_limits_are_reported() {
         ..ConfigFuzzyWatchRequest::default()
     };
     for n in 0..20 {
-        let answer = client
+        let response = client
             .send_request(&watch(format!("public>>g{n}>>*"), "WATCH"))
             .await;
-        assert_eq!(answer.body["resultCode"], 200);
+        assert_eq!(response.body["resultCode"], 200);
     }
     let more = watch("public>>more>>*".to_owned(), "WATCH");
-    let answer = client.send_request(&more).await;
+    let response = client.send_request(&more).await;
     assert_eq!(
-        (&answer.body["resultCode"], &answer.body["errorCode"]),
+        (&response.body["resultCode"], &response.body["errorCode"]),
         (&json!(500), &json!(50_310))
     );
-    assert_eq!(answer.type_name, "ConfigFuzzyWatchResponse");
+    assert_eq!(response.type_name, "ConfigFuzzyWatchResponse");
     let cancel = client
         .send_request(&watch("public>>g0>>*".to_owned(), "CANCEL_WATCH"))
         .await;
@@ -568,9 +568,9 @@ async fn fuzzy_watch_limits_are_reported() {
         watch("public>>g".to_owned(), "WATCH"),
         watch("public>>g>>*".to_owned(), "LOOK"),
     ] {
-        let answer = client.send_request(&wrong).await;
+        let response = client.send_request(&wrong).await;
         assert_eq!(
-            (&answer.body["resultCode"], &answer.body["errorCode"]),
+            (&response.body["resultCode"], &response.body["errorCode"]),
             (&json!(500), &json!(400))
         );
     }
@@ -599,8 +599,8 @@ async fn rust_sdk_is_notified_before_connection_closes() {
     let mut rust = node
         .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.4")
         .await;
-    let answer = rust.send_request(&batch_listen_request(&[("a", "", "")])).await;
-    assert_eq!(answer.body["changedConfigs"], json!([]));
+    let response = rust.send_request(&batch_listen_request(&[("a", "", "")])).await;
+    assert_eq!(response.body["changedConfigs"], json!([]));
     let mut silent = node
         .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.5")
         .await;

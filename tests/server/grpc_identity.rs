@@ -37,22 +37,22 @@ impl SdkClient {
     }
 
     async fn send_request<M: proto::nacos::Message>(&mut self, request: &M) -> GrpcResponse {
-        let answer = self
+        let response = self
             .client
             .send_request_with_headers(request, &[("accessToken", self.token.as_str())])
             .await;
         let health = self.client.send_request(&HealthCheckRequest::default()).await;
         assert_eq!(health.body["resultCode"], 200);
-        answer
+        response
     }
 
     /// Listens to configs of group `g`. Returns the names in the response, or the error code.
     async fn listen(&mut self, names: &[&str]) -> Result<Vec<String>, Value> {
-        let answer = self.send_request(&listen(names)).await;
-        if answer.body["resultCode"] != 200 {
-            return Err(answer.body["errorCode"].clone());
+        let response = self.send_request(&listen(names)).await;
+        if response.body["resultCode"] != 200 {
+            return Err(response.body["errorCode"].clone());
         }
-        let changed = answer.body["changedConfigs"].as_array().expect("configs").iter();
+        let changed = response.body["changedConfigs"].as_array().expect("configs").iter();
         Ok(changed
             .map(|config| config["dataId"].as_str().expect("a name").to_owned())
             .collect())
@@ -83,8 +83,8 @@ impl SdkClient {
     async fn next_push_subject(&mut self) -> String {
         let push = self.client.expect_push().await;
         let text = push_subject(&push);
-        let answer = push.type_name().replace("Request", "Response");
-        self.client.acknowledge(&push, &answer).await;
+        let response = push.type_name().replace("Request", "Response");
+        self.client.acknowledge(&push, &response).await;
         text
     }
 
@@ -222,9 +222,9 @@ async fn enabling_auth_ends_only_anonymous_watches() {
     }
     let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
     let observed: Value = serde_json::from_str(&server.get(&observed).await.body).expect("a list");
-    let refused = observed["data"]["requests"].as_array().expect("requests");
-    assert!(!refused.is_empty(), "{observed}");
-    assert!(refused.iter().all(|row| row["user"] == ""), "{observed}");
+    let rejected = observed["data"]["requests"].as_array().expect("requests");
+    assert!(!rejected.is_empty(), "{observed}");
+    assert!(rejected.iter().all(|row| row["user"] == ""), "{observed}");
     let put = format!(
         "PUT /nacos/v3/console/rnacos/access/required?required=true&force=true&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
     );

@@ -6,7 +6,7 @@ use support::grpc_client as client;
 use support::grpc_node::{Client, Node};
 use support::wait::wait_until;
 
-fn operation<'a>(
+fn lock_request<'a>(
     operation: &'a str,
     kind: &'a str,
     owner: Option<&'a str>,
@@ -27,15 +27,15 @@ fn operation<'a>(
 
 /// Returns `lockResult` of the response, without the fencing token, whose value is not predictable.
 async fn lock_result(client: &mut Client, request: &LockOperationRequest<'_>) -> Value {
-    let mut answer = client.send_request(request).await;
-    assert_eq!(answer.type_name, "LockOperationResponse");
+    let mut response = client.send_request(request).await;
+    assert_eq!(response.type_name, "LockOperationResponse");
     assert_eq!(
-        (&answer.body["resultCode"], &answer.body["errorCode"]),
+        (&response.body["resultCode"], &response.body["errorCode"]),
         (&json!(200), &json!(0))
     );
-    let mut reported = answer.body["lockResult"].take();
+    let mut reported = response.body["lockResult"].take();
     assert_eq!(
-        answer.body["result"], reported["success"],
+        response.body["result"], reported["success"],
         "older clients read this one"
     );
     if let Some(reported) = reported.as_object_mut() {
@@ -53,7 +53,7 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
     let node = Node::start().await;
     let (mut one, mut other) = (node.client().await, node.client().await);
     let (a, b) = (Some("uuid:1"), Some("uuid:2"));
-    let reentrant = |what, owner, wait| operation(what, "REENTRANT", owner, (-1, wait));
+    let reentrant = |what, owner, wait| lock_request(what, "REENTRANT", owner, (-1, wait));
     // A new cluster reaches the feature level for locks shortly after its start.
     wait_until("there can be locks", async || {
         one.send_request(&reentrant("RELEASE", a, 0)).await.body["resultCode"] == 200
@@ -99,13 +99,13 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
         lock_result(&mut other, &reentrant("ACQUIRE", b, 300_000)).await,
         lock_acquired_result(1)
     );
-    let refused = lock_result(&mut one, &reentrant("ACQUIRE", a, -1)).await;
+    let rejected = lock_result(&mut one, &reentrant("ACQUIRE", a, -1)).await;
     assert_eq!(
-        (&refused["success"], &refused["waiting"]),
+        (&rejected["success"], &rejected["waiting"]),
         (&json!(false), &json!(false))
     );
     let wrong = one
-        .send_request(&operation("EXPIRE", "REENTRANT", a, (1, 1)))
+        .send_request(&lock_request("EXPIRE", "REENTRANT", a, (1, 1)))
         .await
         .body;
     assert_eq!(
@@ -119,7 +119,7 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
 async fn leases_expire_and_plain_locks_end_with_connection() {
     let node = Node::start().await;
     let mut stays = node.client().await;
-    let plain = |what, lease| operation(what, "NACOS_LOCK", None, (lease, -1));
+    let plain = |what, lease| lock_request(what, "NACOS_LOCK", None, (lease, -1));
     wait_until("there can be locks", async || {
         stays.send_request(&plain("RELEASE", 0)).await.body["resultCode"] == 200
     })

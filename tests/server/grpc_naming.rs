@@ -4,7 +4,7 @@ mod requests;
 
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest};
 use requests::{
-    Subscriber as _, batch_register_request, deregister, instance_with_port, list, ports, query, register,
+    Subscriber as _, batch_register_request, deregister, instance_with_port, service_list_request, ports, query, register,
     service_timestamp, subscribe,
 };
 use serde_json::json;
@@ -75,11 +75,11 @@ async fn registration_replaces_instances_of_connection_in_service() {
         [81],
         "it has moved"
     );
-    let answer = client
+    let response = client
         .send_request(&batch_register_request("shop", &[82, 83]))
         .await;
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "batchRegisterInstance"})
     );
     assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [82, 83]);
@@ -124,20 +124,20 @@ async fn service_names_are_paginated_and_filtered_by_group() {
             ..register("e", 80)
         })
         .await;
-    let answer = client.send_request(&list(2, 3)).await;
-    assert_eq!(answer.type_name, "ServiceListResponse");
+    let response = client.send_request(&service_list_request(2, 3)).await;
+    assert_eq!(response.type_name, "ServiceListResponse");
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "count": 4, "serviceNames": ["d"]})
     );
-    let all = client.send_request(&list(1, 10)).await;
+    let all = client.send_request(&service_list_request(1, 10)).await;
     assert_eq!(all.body["serviceNames"], json!(["a", "b", "c", "d"]));
-    let beyond = client.send_request(&list(9, 10)).await;
+    let beyond = client.send_request(&service_list_request(9, 10)).await;
     assert_eq!(beyond.body["serviceNames"], json!([]));
     assert_eq!(beyond.body["count"], json!(4));
     // Page 0 is treated as the first page, as over HTTP.
-    assert_eq!(client.send_request(&list(0, 10)).await.body, all.body);
-    let wrong = client.send_request(&list(1, 0)).await;
+    assert_eq!(client.send_request(&service_list_request(0, 10)).await.body, all.body);
+    let wrong = client.send_request(&service_list_request(1, 0)).await;
     assert_eq!(
         (&wrong.body["errorCode"], &wrong.body["count"]),
         (&json!(400), &json!(0))
@@ -160,13 +160,13 @@ async fn invalid_parameters_are_rejected() {
         ..register("shop", 80)
     });
     for request in wrong {
-        let answer = client.send_request(&request).await;
+        let response = client.send_request(&request).await;
         assert_eq!(
-            (answer.type_name.as_str(), &answer.body["errorCode"]),
+            (response.type_name.as_str(), &response.body["errorCode"]),
             ("InstanceResponse", &json!(400)),
             "{request:?}"
         );
-        assert_eq!(answer.body["type"], json!(""));
+        assert_eq!(response.body["type"], json!(""));
     }
     node.stop().await;
 }
@@ -177,24 +177,24 @@ async fn invalid_parameters_are_rejected() {
 async fn rejections_use_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let answers = [
+    let responses = [
         (client.send_request(&query("a b")).await, "QueryServiceResponse"),
         (
             client.send_request(&subscribe("a b", "c")).await,
             "SubscribeServiceResponse",
         ),
     ];
-    for (answer, type_name) in answers {
-        assert_eq!(answer.type_name, type_name);
+    for (response, type_name) in responses {
+        assert_eq!(response.type_name, type_name);
         assert_eq!(
             (
-                &answer.body["resultCode"],
-                &answer.body["errorCode"],
-                &answer.body["success"]
+                &response.body["resultCode"],
+                &response.body["errorCode"],
+                &response.body["success"]
             ),
             (&json!(500), &json!(400), &json!(false))
         );
-        let service = &answer.body["serviceInfo"];
+        let service = &response.body["serviceInfo"];
         assert_eq!(
             (&service["name"], &service["groupName"], &service["hosts"]),
             (&json!("a b"), &json!("g"), &json!([]))
@@ -208,14 +208,14 @@ async fn rejections_use_typed_response() {
 async fn pushes_use_sdk_format_and_increasing_timestamps() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    let answer = subscriber.send_request(&subscribe("shop", "")).await;
-    assert_eq!(answer.type_name, "SubscribeServiceResponse");
+    let response = subscriber.send_request(&subscribe("shop", "")).await;
+    assert_eq!(response.type_name, "SubscribeServiceResponse");
     assert_eq!(
-        (&answer.body["errorCode"], ports(&answer.body)),
+        (&response.body["errorCode"], ports(&response.body)),
         (&json!(0), vec![]),
         "a service that nobody knows yet"
     );
-    let mut last = service_timestamp(&answer.body);
+    let mut last = service_timestamp(&response.body);
     publisher.send_request(&register("shop", 80)).await;
     let mut push = subscriber.next_service_push().await;
     assert!(push["requestId"].take().is_string());
@@ -254,12 +254,12 @@ async fn response_fields_match_client_version() {
         ("Nacos-Hyperf-Client:v3.0", "allIPs", "allIps"),
     ] {
         let mut client = node.client_with_version(sdk, "10.1.2.3").await;
-        let answers = [query("shop"), query("")];
+        let responses = [query("shop"), query("")];
         let mut bodies = vec![
             client.send_request(&subscribe("shop", "")).await.body,
             client.next_service_push().await,
         ];
-        for query in answers {
+        for query in responses {
             bodies.push(client.send_request(&query).await.body);
         }
         for body in bodies {
@@ -283,9 +283,9 @@ async fn sdks_that_ignore_subscribe_response_get_push() {
     for sdk in ["Nacos-Java-Client:v3.2.1", "Nacos-Rust-Client:0.8.3", "v2.10.0"] {
         let mut subscriber = node.client_with_version(sdk, "10.1.2.3").await;
         for _ in 0..2 {
-            let answer = subscriber.send_request(&subscribe("shop", "")).await;
+            let response = subscriber.send_request(&subscribe("shop", "")).await;
             let push = subscriber.next_service_push().await;
-            assert_eq!(ports(&push), ports(&answer.body));
+            assert_eq!(ports(&push), ports(&response.body));
         }
     }
     node.stop().await;
@@ -326,15 +326,15 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
     let mut set = batch_register_request("shop", &[80, 81]);
     set.instances[1].cluster_name = "other".into();
     publisher.send_request(&set).await;
-    let answer = subscriber.send_request(&subscribe("shop", "other,more")).await;
-    assert_eq!(ports(&answer.body), [81]);
+    let response = subscriber.send_request(&subscribe("shop", "other,more")).await;
+    assert_eq!(ports(&response.body), [81]);
     set.instances[1].port = 82;
     publisher.send_request(&set).await;
     let push = subscriber.next_service_push().await;
     assert_eq!(ports(&push), [82]);
     assert_eq!(push["serviceInfo"]["clusters"], json!("other,more"));
-    let answer = subscriber.send_request(&subscribe("shop", "")).await;
-    assert_eq!(ports(&answer.body), [80, 82]);
+    let response = subscriber.send_request(&subscribe("shop", "")).await;
+    assert_eq!(ports(&response.body), [80, 82]);
     set.instances[0].port = 83;
     publisher.send_request(&set).await;
     assert_eq!(ports(&subscriber.next_service_push().await), [82, 83]);
@@ -342,9 +342,9 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
         subscribe: false,
         ..subscribe("shop", "")
     };
-    let answer = subscriber.send_request(&ended).await;
-    assert_eq!(ports(&answer.body), [82, 83]);
-    assert_eq!(answer.body["errorCode"], json!(0));
+    let response = subscriber.send_request(&ended).await;
+    assert_eq!(ports(&response.body), [82, 83]);
+    assert_eq!(response.body["errorCode"], json!(0));
     publisher
         .send_request(&batch_register_request("shop", &[84]))
         .await;
@@ -395,20 +395,20 @@ async fn persistent_instance_survives_client_disconnect() {
         ..PersistentInstanceRequest::default()
     };
     reader.send_request(&subscribe("shop", "")).await;
-    let answer = client.send_request(&persistent("registerInstance")).await;
-    assert_eq!(answer.type_name, "InstanceResponse");
+    let response = client.send_request(&persistent("registerInstance")).await;
+    assert_eq!(response.type_name, "InstanceResponse");
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "registerInstance"})
     );
     let push = reader.wait_for_ports(&[80]).await;
     assert_eq!(push["serviceInfo"]["hosts"][0]["ephemeral"], json!(false));
-    let refused = reader.send_request(&register("shop", 81)).await;
+    let rejected = reader.send_request(&register("shop", 81)).await;
     assert_eq!(
-        refused.body["errorCode"],
+        rejected.body["errorCode"],
         json!(400),
         "no ephemeral one beside it: {}",
-        refused.body
+        rejected.body
     );
     drop(client);
     assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [80]);
@@ -431,10 +431,10 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
         initializing: true,
         ..NamingFuzzyWatchRequest::default()
     };
-    let answer = watcher.send_request(&watch).await;
-    assert_eq!(answer.type_name, "NamingFuzzyWatchResponse");
+    let response = watcher.send_request(&watch).await;
+    assert_eq!(response.type_name, "NamingFuzzyWatchResponse");
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true})
     );
     let mut told = async |expected: serde_json::Value| {
@@ -442,8 +442,8 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
         let mut body = client::json(&push);
         assert!(body["requestId"].take().is_string());
         assert_eq!(body, expected);
-        let answer = push.type_name().replace("Request", "Response");
-        watcher.acknowledge(&push, &answer).await;
+        let response = push.type_name().replace("Request", "Response");
+        watcher.acknowledge(&push, &response).await;
         push.type_name().to_owned()
     };
     let sync = |kind: &str, contexts: serde_json::Value, batches: i32| {

@@ -31,9 +31,9 @@ async fn send(
 }
 
 async fn hosts(server: &TestServer, query: &str) -> Vec<Value> {
-    let answer = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let list: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let list: Value = serde_json::from_str(&response.body).expect("JSON");
     list["hosts"].as_array().expect("hosts").clone()
 }
 
@@ -90,9 +90,9 @@ async fn heartbeats_may_omit_cluster() {
     let server = start_server().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let beat = async |query: &str| {
-        let answer = send(&server, "PUT", &format!("{INSTANCE_PATH}/beat?{query}"), "").await;
-        let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-        answer["code"].as_u64().expect("a code")
+        let response = send(&server, "PUT", &format!("{INSTANCE_PATH}/beat?{query}"), "").await;
+        let response: Value = serde_json::from_str(&response.body).expect("JSON");
+        response["code"].as_u64().expect("a code")
     };
     let full = "serviceName=s&beat=%7B%22ip%22%3A%2210.0.0.1%22%2C%22port%22%3A80%7D";
     let registered = server
@@ -180,8 +180,8 @@ async fn heartbeat_registers_unknown_instance() {
     for port in [80, 81] {
         let beat = format!("%7B%22ip%22%3A%22a%22%2C%22port%22%3A{port}%2C%22cluster%22%3A%22c%22%7D");
         let target = format!("{INSTANCE_PATH}/beat?serviceName=g@@s&beat={beat}");
-        let answer = send(&server, "PUT", &target, "").await;
-        assert!(answer.body.contains("10200"), "{answer:?}");
+        let response = send(&server, "PUT", &target, "").await;
+        assert!(response.body.contains("10200"), "{response:?}");
     }
     assert_eq!(
         ports(&hosts(&server, "serviceName=s&groupName=g").await),
@@ -356,8 +356,8 @@ async fn switches_take_effect() {
     let switches = "/nacos/v1/ns/operator/switches";
     let set = |entry: &str, value: &str| format!("{switches}?entry={entry}&value={value}");
     let turn = async |entry: &str, value: &str| {
-        let answer = send(&server, "PUT", &set(entry, value), "").await;
-        assert_eq!(answer.body, "ok", "{entry} {value}");
+        let response = send(&server, "PUT", &set(entry, value), "").await;
+        assert_eq!(response.body, "ok", "{entry} {value}");
     };
     let read = async || {
         server
@@ -397,8 +397,8 @@ async fn switches_take_effect() {
         r#"{"clientBeatInterval":7000,"code":10200,"lightBeatEnabled":false}"#
     );
     turn("defaultInstanceEphemeral", "false").await;
-    let answer = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
-    assert_eq!(answer.body, "ok");
+    let response = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
+    assert_eq!(response.body, "ok");
     assert_eq!(hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
     server.close().await;
 }
@@ -445,9 +445,9 @@ async fn publishers_and_subscribers_are_listed_by_client() {
         assert_eq!(server.post(INSTANCE_PATH, form).await.body, "ok", "{form}");
     }
     let data = async |target: String| {
-        let answer = server.get(&format!("{clients}{target}")).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
-        let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let response = server.get(&format!("{clients}{target}")).await;
+        assert_eq!(response.status, 200, "{response:?}");
+        let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
         body["data"].take()
     };
     let ids = data("/list".to_owned()).await;
@@ -515,11 +515,11 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
         ("/beat?serviceName=p&ip=a&port=1&ephemeral=false", 200),
         ("?serviceName=e&ip=a&port=1&weight=6&ephemeral=true", 200),
     ] {
-        let answer = send(&server, "PUT", &format!("{INSTANCE_PATH}{target}"), "").await;
-        assert_eq!(answer.status, status, "{target}: {answer:?}");
+        let response = send(&server, "PUT", &format!("{INSTANCE_PATH}{target}"), "").await;
+        assert_eq!(response.status, status, "{target}: {response:?}");
         assert!(
-            !answer.body.contains("20404"),
-            "a client would register: {answer:?}"
+            !response.body.contains("20404"),
+            "a client would register: {response:?}"
         );
     }
     assert_eq!(hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
@@ -529,7 +529,7 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
     // Numbers may be given as strings.
     let chosen = r#"[{"ip":"a","port":"1"}]"#;
     let batch = format!("{INSTANCE_PATH}/metadata/batch?serviceName=e&metadata=k=v&instances={chosen}");
-    let answer = send(&server, "PUT", &batch.replace('"', "%22"), "").await;
-    assert_eq!(answer.body, r#"{"updated":["a:1:unknown:DEFAULT:ephemeral"]}"#);
+    let response = send(&server, "PUT", &batch.replace('"', "%22"), "").await;
+    assert_eq!(response.body, r#"{"updated":["a:1:unknown:DEFAULT:ephemeral"]}"#);
     server.close().await;
 }

@@ -87,8 +87,8 @@ async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
     // must recognise the beginning of each request.
     for length in [900_000, 100_000] {
         socket.write_all(line("POST", length).as_bytes()).await.unwrap();
-        let answer = read_response(&mut socket).await;
-        assert_eq!((answer.status, answer.body.as_str()), (200, "true"));
+        let response = read_response(&mut socket).await;
+        assert_eq!((response.status, response.body.as_str()), (200, "true"));
         let get = format!("GET {CONFIGS_PATH}?dataId=long&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
         socket.write_all(get.as_bytes()).await.unwrap();
         assert_eq!(read_response(&mut socket).await.body.len(), length);
@@ -128,17 +128,17 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
     );
     let announced =
         format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
-    let refused = server.send_raw(announced).await;
+    let rejected = server.send_raw(announced).await;
     assert_eq!(
-        (refused.status, refused.header("connection")),
+        (rejected.status, rejected.header("connection")),
         (413, Some("close"))
     );
     let content = "z".repeat(1_001);
-    let refused = server
+    let rejected = server
         .post(CONFIGS_PATH, &format!("dataId=a&group=g&content={content}"))
         .await;
     assert_eq!(
-        (refused.status, refused.body.as_str()),
+        (rejected.status, rejected.body.as_str()),
         (400, "caused: invalid content, over 1000;")
     );
     for broken in [
@@ -254,10 +254,10 @@ async fn malformed_requests_are_rejected_with_message() {
             "headers",
         ),
     ] {
-        let answer = server.send_raw(&request).await;
-        assert_eq!(answer.status, status, "{}", answer.head);
-        assert!(answer.body.contains(word), "{status}: {:?}", answer.body);
-        assert_eq!(answer.header("connection"), Some("close"));
+        let response = server.send_raw(&request).await;
+        assert_eq!(response.status, status, "{}", response.head);
+        assert!(response.body.contains(word), "{status}: {:?}", response.body);
+        assert_eq!(response.header("connection"), Some("close"));
     }
     // Config content that looks like an HTTP error response must be returned unchanged.
     let content = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
@@ -355,10 +355,10 @@ async fn split_chunked_and_pipelined_requests_are_accepted() {
 async fn ten_megabyte_content_round_trips() {
     let server = TestServer::open(&[]).await;
     let content = "%41".repeat(10 << 20);
-    let answer = server
+    let response = server
         .post(CONFIGS_PATH, &format!("dataId=big&group=g&content={content}"))
         .await;
-    assert_eq!((answer.status, answer.body.as_str()), (200, "true"));
+    assert_eq!((response.status, response.body.as_str()), (200, "true"));
     let read = server.get(&format!("{CONFIGS_PATH}?dataId=big&group=g")).await;
     assert_eq!(read.body.len(), 10 << 20);
     server.close().await;
@@ -435,17 +435,17 @@ async fn every_route_survives_garbage_input() {
     ];
     for route in rnacos::http::table::ROUTES.iter() {
         for text in nonsense {
-            let method = route.verb.as_str();
-            let answer = server
+            let method = route.method.as_str();
+            let response = server
                 .send_raw(format!(
                     "{method} /nacos{}?{text} HTTP/1.1\r\nhost: x\r\n\r\n",
                     route.path
                 ))
                 .await;
-            assert!(answer.status < 600, "{method} {}?{text}", route.path);
+            assert!(response.status < 600, "{method} {}?{text}", route.path);
             assert!(
-                !answer.head.contains('\0') && !answer.body.contains("internal server error"),
-                "{answer:?}"
+                !response.head.contains('\0') && !response.body.contains("internal server error"),
+                "{response:?}"
             );
         }
     }
@@ -500,10 +500,10 @@ async fn exports_miss_no_config_while_others_are_deleted() {
     let publish = |name: String| {
         let server = Arc::clone(&server);
         async move {
-            let answer = server
+            let response = server
                 .post(target, &format!("dataId={name}&group=g&content=c"))
                 .await;
-            assert_eq!(answer.status, 200, "{}", answer.body);
+            assert_eq!(response.status, 200, "{}", response.body);
         }
     };
     for start in (0..1_500).step_by(50) {
@@ -619,12 +619,12 @@ async fn requested_page_size_is_honored() {
         ),
         ("v3/console/rnacos/services?pageSize=10000", "/data/pageItems"),
     ] {
-        let answer = server.get(&format!("/nacos/{target}")).await;
-        let reported: serde_json::Value = serde_json::from_str(&answer.body).expect(target);
+        let response = server.get(&format!("/nacos/{target}")).await;
+        let reported: serde_json::Value = serde_json::from_str(&response.body).expect(target);
         let items = reported.pointer(list).and_then(|items| items.as_array());
         assert_eq!(items.map(Vec::len), Some(CONFIG_COUNT), "{target}");
-        let has_length = answer.header("content-length").is_some();
-        assert_eq!(has_length, answer.body.len() <= 1 << 20, "{target}");
+        let has_length = response.header("content-length").is_some();
+        assert_eq!(has_length, response.body.len() <= 1 << 20, "{target}");
     }
     Arc::into_inner(server).expect("no request is left").close().await;
 }

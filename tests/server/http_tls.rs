@@ -35,9 +35,9 @@ async fn send_tls_request(server: &TestServer, own: Option<&str>) -> io::Result<
     let mut stream = connect(server.address(), "localhost", certificate("first"), own).await?;
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await?;
-    let mut answer = vec![0; 15];
-    with_timeout("an answer", stream.read_exact(&mut answer)).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    let mut response = vec![0; 15];
+    with_timeout("an answer", stream.read_exact(&mut response)).await?;
+    Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 /// Connects as a client that trusts one certificate.
@@ -152,17 +152,17 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
     for name in ["localhost", "rnacos"] {
         for (own, is_accepted) in [(Some("second"), true), (Some("first"), false), (None, false)] {
             let connected = connect(test_server.grpc_address(), name, server(), own).await;
-            let answer = match connected {
+            let response = match connected {
                 Ok(stream) => send_grpc_request(stream).await.map_err(|error| error.to_string()),
                 Err(error) => Err(error.to_string()),
             };
-            match (is_accepted, name, &answer) {
+            match (is_accepted, name, &response) {
                 (true, _, Ok(status)) => assert!(!status.contains("CA_FILE"), "{name}, {own:?}: {status}"),
                 (false, "rnacos", Ok(status)) => assert!(status.starts_with("16 "), "{own:?}: {status}"),
                 // The rejection reason may not arrive: a client may still be sending when the server closes
                 // the connection.
                 (false, _, Err(_refused)) => {}
-                _ => panic!("{name}, {own:?}: {answer:?}"),
+                _ => panic!("{name}, {own:?}: {response:?}"),
             }
         }
     }
@@ -177,7 +177,7 @@ async fn expiry_of_each_certificate_is_reported() {
         CertificateFiles::in_directory(dir.path(), "server"),
     );
     let ends_in = |days| CertificateSpec {
-        ends_in_days: Some(days),
+        expires_in_days: Some(days),
         ..CertificateSpec::default()
     };
     for (days, notices, gauge) in [(20, 0, false), (10, 1, true), (-1, 1, true)] {
@@ -234,15 +234,15 @@ async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
     open.write_all(request)
         .await
         .expect("the connection is still open");
-    let mut answer = Vec::new();
-    while !answer.ends_with(b"\r\n\r\nOK") {
-        answer.push(
+    let mut response = Vec::new();
+    while !response.ends_with(b"\r\n\r\nOK") {
+        response.push(
             with_timeout("an answer", open.read_u8())
                 .await
                 .expect("an answer"),
         );
     }
-    assert!(answer.starts_with(b"HTTP/1.1 200 OK"));
+    assert!(response.starts_with(b"HTTP/1.1 200 OK"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,19 +19,19 @@ async fn start_target_server() -> TestServer {
 
 async fn publish(server: &TestServer, place: &str, content: &str) {
     let form = format!("{place}&content={content}");
-    let answer = server.post("/nacos/v1/cs/configs", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v1/cs/configs", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
-async fn content(server: &TestServer, place: &str) -> Option<String> {
-    let answer = server.get(&format!("/nacos/v1/cs/configs?{place}")).await;
-    (answer.status == 200).then_some(answer.body)
+async fn read_content(server: &TestServer, place: &str) -> Option<String> {
+    let response = server.get(&format!("/nacos/v1/cs/configs?{place}")).await;
+    (response.status == 200).then_some(response.body)
 }
 
 async fn job_status(server: &TestServer) -> Value {
-    let answer = server.get(IMPORT_JOB_PATH).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = server.get(IMPORT_JOB_PATH).await;
+    assert_eq!(response.status, 200, "{}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -87,7 +87,7 @@ async fn console_imports_from_another_registry() {
         "{planned:#}"
     );
     assert_eq!(planned["report"]["dryRun"], true);
-    assert_eq!(content(&server, shop).await, None, "a dry run writes");
+    assert_eq!(read_content(&server, shop).await, None, "a dry run writes");
 
     let done = import(&server, &from).await;
     let created = items_with_outcome(&done, "created");
@@ -103,7 +103,7 @@ async fn console_imports_from_another_registry() {
         (&done["report"]["differing"], &done["configs"]),
         (&json!([]), &json!(2))
     );
-    assert_eq!(content(&server, shop).await.as_deref(), Some("size: 1"));
+    assert_eq!(read_content(&server, shop).await.as_deref(), Some("size: 1"));
 
     // Identical items are only counted. A local change stays, unless the sync base (the state at the last import) is
     // ignored.
@@ -122,11 +122,11 @@ async fn console_imports_from_another_registry() {
         ["config public/g/shop.yaml"],
         "{replaced:#}"
     );
-    assert_eq!(content(&server, shop).await.as_deref(), Some("size: 1"));
+    assert_eq!(read_content(&server, shop).await.as_deref(), Some("size: 1"));
 
-    let refused = import(&server, &format!("{from}x")).await;
-    let why = refused["report"]["brokenOff"].as_str().expect("a reason");
-    assert!(why.contains("failed to log in as nacos"), "{why}");
+    let rejected = import(&server, &format!("{from}x")).await;
+    let reason = rejected["report"]["brokenOff"].as_str().expect("a reason");
+    assert!(reason.contains("failed to log in as nacos"), "{reason}");
     source.close().await;
     server.close().await;
 }
@@ -142,8 +142,8 @@ async fn unreachable_registry_is_reported() {
         taken.local_addr().expect("an address")
     );
     let silent = import(&server, &from).await;
-    let why = silent["report"]["brokenOff"].as_str().expect("a reason");
-    assert!(why.contains("no server answers at"), "{why}");
+    let reason = silent["report"]["brokenOff"].as_str().expect("a reason");
+    assert!(reason.contains("no server answers at"), "{reason}");
     assert_eq!((&silent["taken"], &silent["state"]), (&json!(0), &json!("done")));
     server.close().await;
 }

@@ -23,15 +23,15 @@ const ACCEPTED_ENCODINGS: &str = "identity, deflate, gzip";
 struct CompressionClient {
     client: Client,
     accepts: &'static str,
-    pushes: Messages,
+    pushes: MessageReader,
     _stream: SendStream<Bytes>,
 }
 
 /// The messages of a response or of the stream.
-struct Messages {
+struct MessageReader {
     body: RecvStream,
     decoder: FrameDecoder,
-    names_gzip: bool,
+    declares_gzip: bool,
 }
 
 /// A message as JSON, and its compressed size if it was compressed.
@@ -53,7 +53,7 @@ impl CompressionClient {
         stream
             .send_data(nacos::request_frame(&setup, &[], ""), false)
             .expect("it is sent");
-        let pushes = Messages::from_response(response).await;
+        let pushes = MessageReader::from_response(response).await;
         wait_until("it is registered", async || {
             client.health_check().await.codes() == (200, 0)
         })
@@ -75,20 +75,20 @@ impl CompressionClient {
             .expect("a stream");
         body.send_data(nacos::request_frame(request, &[], ""), true)
             .expect("it is sent");
-        Messages::from_response(response).await.next().await
+        MessageReader::from_response(response).await.next().await
     }
 }
 
-impl Messages {
-    async fn from_response(response: h2::client::ResponseFuture) -> Messages {
+impl MessageReader {
+    async fn from_response(response: h2::client::ResponseFuture) -> MessageReader {
         let (head, body) = with_timeout("headers", response)
             .await
             .expect("an answer")
             .into_parts();
-        Messages {
+        MessageReader {
             body,
             decoder: FrameDecoder::default(),
-            names_gzip: head
+            declares_gzip: head
                 .headers
                 .get("grpc-encoding")
                 .is_some_and(|name| name == "gzip"),
@@ -112,7 +112,7 @@ impl Messages {
         };
         let mut message = frame.message.to_vec();
         if frame.compressed {
-            assert!(self.names_gzip, "a compressed message needs the header");
+            assert!(self.declares_gzip, "a compressed message needs the header");
             message.clear();
             GzDecoder::new(&*frame.message)
                 .read_to_end(&mut message)
@@ -138,8 +138,8 @@ async fn register_instances(provider: &mut grpc_node::Client, count: i32, metada
         instances: (1..=count).map(instance).collect(),
         ..BatchInstanceRequest::default()
     };
-    let answer = provider.send_request(&batch).await.body;
-    assert_eq!(answer["resultCode"], 200, "{answer}");
+    let response = provider.send_request(&batch).await.body;
+    assert_eq!(response["resultCode"], 200, "{response}");
 }
 
 fn instance_count(message: &Value) -> usize {
@@ -182,9 +182,9 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
     };
     register_instances(&mut provider, 501, 10).await;
     for (reader, is_compressed) in [(&mut offers, true), (&mut plain, false)] {
-        let (answer, size) = reader.send_request(&subscribe).await;
-        assert_eq!((instance_count(&answer), size.is_some()), (501, is_compressed));
-        assert_eq!(answer["requestId"], "9");
+        let (response, size) = reader.send_request(&subscribe).await;
+        assert_eq!((instance_count(&response), size.is_some()), (501, is_compressed));
+        assert_eq!(response["requestId"], "9");
     }
     register_instances(&mut provider, 502, 10).await;
     for (reader, is_compressed) in [(&mut offers, true), (&mut plain, false)] {
@@ -241,11 +241,11 @@ async fn large_config_is_identical_on_every_route() {
                 ),
                 ("/nacos/v3/client/cs/config?dataId=a&groupName=g", "/data/content"),
             ] {
-                let answer = server.get(target).await;
-                assert_eq!(answer.header("content-encoding"), None);
-                let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
+                let response = server.get(target).await;
+                assert_eq!(response.header("content-encoding"), None);
+                let response: Value = serde_json::from_str(&response.body).expect("JSON");
                 assert!(
-                    answer["code"] == 0 && answer.pointer(place).is_some_and(|text| *text == content),
+                    response["code"] == 0 && response.pointer(place).is_some_and(|text| *text == content),
                     "{target}"
                 );
             }

@@ -25,7 +25,7 @@ pub(crate) fn ldap_account(uid: &str, password: &str, group: &str) -> MockEntry 
 }
 
 /// Starts a server that requires authentication everywhere and uses this LDAP directory.
-async fn server(directory: &MockDirectory) -> TestServer {
+async fn start_ldap_auth_server(directory: &MockDirectory) -> TestServer {
     server_with_settings(directory, &[]).await
 }
 
@@ -54,9 +54,9 @@ async fn log_in(server: &TestServer, user: &str, password: &str) -> HttpResponse
 }
 
 pub(crate) async fn login_token(server: &TestServer, user: &str, password: &str) -> String {
-    let answer = log_in(server, user, password).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
+    let response = log_in(server, user, password).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let body: Value = serde_json::from_str(&response.body).expect("a welcome");
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
@@ -66,9 +66,9 @@ async fn get(server: &TestServer, path: &str, token: &str) -> HttpResponse {
 }
 
 async fn get_data(server: &TestServer, path: &str, token: &str) -> Value {
-    let answer = get(server, path, token).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = get(server, path, token).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -77,7 +77,7 @@ async fn put(server: &TestServer, path: &str, form: &str, token: &str) -> HttpRe
     server.send_raw(request).await
 }
 
-async fn users(server: &TestServer, admin: &str) -> Vec<Value> {
+async fn list_users(server: &TestServer, admin: &str) -> Vec<Value> {
     let page = get_data(server, &format!("{USERS_PATH}?pageNo=1&pageSize=50"), admin).await;
     page["pageItems"].as_array().expect("users").clone()
 }
@@ -85,15 +85,15 @@ async fn users(server: &TestServer, admin: &str) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn ldap_groups_map_to_roles_with_local_permissions() {
     let directory = MockDirectory::start_with_entries(&[ldap_account("Ann", "one", "shop")]).await;
-    let test_server = server(&directory).await;
+    let test_server = start_ldap_auth_server(&directory).await;
     let admin = token(&test_server, "nacos").await;
     // No user has the role yet; it is only named in the settings.
     let grant = "role=shop&resource=public:*:*&action=r";
     let granted = post(&test_server, "/nacos/v1/auth/permissions", grant, &admin).await;
     assert_eq!(granted.status, 200, "{granted:?}");
     let unknown = "role=other&resource=public:*:*&action=r";
-    let refused = post(&test_server, "/nacos/v1/auth/permissions", unknown, &admin).await;
-    assert!(refused.body.contains("role other not found!"), "{refused:?}");
+    let rejected = post(&test_server, "/nacos/v1/auth/permissions", unknown, &admin).await;
+    assert!(rejected.body.contains("role other not found!"), "{rejected:?}");
 
     let first = login_token(&test_server, "ann", "one").await;
     assert_eq!(
@@ -147,7 +147,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
         );
     }
 
-    let listed = users(&test_server, &admin).await;
+    let listed = list_users(&test_server, &admin).await;
     let ann = listed.iter().find(|user| user["username"] == "ann").expect("ann");
     assert_eq!(
         (&ann["source"], &ann["companyName"]),
@@ -183,7 +183,7 @@ async fn local_user_is_authenticated_only_locally() {
         ldap_account("ann", "theirs", "ops"),
     ];
     let directory = MockDirectory::start_with_entries(&entries).await;
-    let test_server = server(&directory).await;
+    let test_server = start_ldap_auth_server(&directory).await;
     let admin = token(&test_server, "nacos").await;
     let asked = directory.request_counts();
     assert_eq!(log_in(&test_server, "nacos", "theirs").await.status, 403);
@@ -197,12 +197,12 @@ async fn local_user_is_authenticated_only_locally() {
     );
 
     // `ann` is a different name, but it must not be mistakable for `Ann`.
-    let refused = log_in(&test_server, "ann", "theirs").await;
+    let rejected = log_in(&test_server, "ann", "theirs").await;
     assert!(
-        refused.status == 403 && refused.body.contains("another user has the same name"),
-        "{refused:?}"
+        rejected.status == 403 && rejected.body.contains("another user has the same name"),
+        "{rejected:?}"
     );
-    assert_eq!(users(&test_server, &admin).await.len(), 2);
+    assert_eq!(list_users(&test_server, &admin).await.len(), 2);
     let strangers = get_data(&test_server, &format!("{USERS_PATH}/strangers"), &admin).await;
     assert_eq!(
         (&strangers[0]["id"], strangers.as_array().map(Vec::len)),
@@ -241,12 +241,12 @@ async fn local_user_is_authenticated_only_locally() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_and_locked_users_are_rejected() {
     let directory = MockDirectory::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
-    let test_server = server(&directory).await;
+    let test_server = start_ldap_auth_server(&directory).await;
     let admin = token(&test_server, "nacos").await;
     for (user, password) in [("ann", "wrong"), ("eve", "one"), ("*", "one"), ("ann", "%20")] {
         assert_eq!(log_in(&test_server, user, password).await.status, 403, "{user}");
     }
-    assert_eq!(users(&test_server, &admin).await.len(), 1);
+    assert_eq!(list_users(&test_server, &admin).await.len(), 1);
     let ann = login_token(&test_server, "ann", "one").await;
     // The user is an administrator through her group, but does not count as the last administrator.
     let lock = |locked: bool| format!("username=ann&locked={locked}");
@@ -257,10 +257,10 @@ async fn unknown_and_locked_users_are_rejected() {
         403,
         "her token ends at once"
     );
-    let refused = log_in(&test_server, "ann", "one").await;
+    let rejected = log_in(&test_server, "ann", "one").await;
     assert!(
-        refused.status == 403 && refused.body.contains("is locked"),
-        "{refused:?}"
+        rejected.status == 403 && rejected.body.contains("is locked"),
+        "{rejected:?}"
     );
     put(&test_server, &format!("{USERS_PATH}/lock"), &lock(false), &admin).await;
     assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 403);
@@ -296,14 +296,14 @@ async fn ldap_outage_locks_no_user_out() {
         ldap_account("bob", "two", "ops"),
     ])
     .await;
-    let test_server = server(&directory).await;
+    let test_server = start_ldap_auth_server(&directory).await;
     let ann = login_token(&test_server, "ann", "one").await;
     directory.stop().await;
     assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 404);
     login_token(&test_server, "ann", "one").await;
     for _ in 0..60 {
-        let answer = log_in(&test_server, "bob", "two").await;
-        assert_eq!(answer.status, 503, "it is no wrong password: {answer:?}");
+        let response = log_in(&test_server, "bob", "two").await;
+        assert_eq!(response.status, 503, "it is no wrong password: {response:?}");
     }
     token(&test_server, "nacos").await;
     test_server.close().await;
@@ -322,8 +322,8 @@ async fn first_administrator_must_be_local() {
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops"),
     ];
     let server = TestServer::open(&settings).await;
-    let answer = log_in(&server, "ann", "one").await;
-    assert!(answer.body.contains("AUTH_DISABLED"), "{answer:?}");
+    let response = log_in(&server, "ann", "one").await;
+    assert!(response.body.contains("AUTH_DISABLED"), "{response:?}");
     assert_eq!(directory.request_counts(), (0, 0));
     let users = server.get(&format!("{USERS_PATH}?pageNo=1&pageSize=9")).await;
     assert_eq!(users.status, 403);

@@ -146,7 +146,7 @@ mod version_0_3 {
     use std::collections::BTreeMap;
 
     use engine::error::with_causes;
-    use engine::settings::{self, Loaded};
+    use engine::settings::{self, LoadedSettings};
     use rnacos::server::Server;
 
     use super::{free_port_settings, publish_and_read};
@@ -156,7 +156,7 @@ mod version_0_3 {
         let dir = tempfile::tempdir().expect("a folder");
         let flags = free_port_settings(&dir).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let loaded = settings::read(flags.into(), BTreeMap::new(), None, settings::read_file);
-        let Loaded { settings, .. } = loaded.expect("settings");
+        let LoadedSettings { settings, .. } = loaded.expect("settings");
         let started = Server::start(settings).await;
         let server = started.unwrap_or_else(|error| panic!("{}", with_causes(error.as_ref())));
         publish_and_read(server.http_address()).await;

@@ -4,7 +4,7 @@
 mod polls;
 
 use self::polls::{
-    CONFIGS_PATH, LISTENER_PATH, Link, Node, form, listening_entry, namespaced_listening_entry,
+    CONFIGS_PATH, LISTENER_PATH, Link, Node, poll_form, listening_entry, namespaced_listening_entry,
 };
 use support::wait::wait_until;
 
@@ -115,9 +115,9 @@ async fn one_poll_handles_thousands_of_configs() {
     let wrong: String = names.map(|name| listening_entry(&name, "wrong")).collect();
     assert_eq!(client.poll(&wrong).await.matches(';').count(), 3_000);
     let too_many = listening_entry("a", "").repeat(10_001);
-    let refused = client.poll_without_waiting(&too_many).await;
+    let rejected = client.poll_without_waiting(&too_many).await;
     assert_eq!(
-        (refused.status, refused.body.as_str()),
+        (rejected.status, rejected.body.as_str()),
         (400, "caused: invalid probeModify;")
     );
     assert_eq!(
@@ -253,13 +253,13 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
         ("Listening-Configs=%ff%02g%02%01", 400),
         ("Listening-Configs=%02g%02%01", 400),
     ] {
-        let answer = client.send("POST", LISTENER_PATH, form).await;
-        assert_eq!(answer.status, status, "{form}: {}", answer.body);
+        let response = client.send("POST", LISTENER_PATH, form).await;
+        assert_eq!(response.status, status, "{form}: {}", response.body);
     }
     let never = client.with_header("long-pulling-timeout", "never");
     assert_eq!(
         never
-            .send("POST", LISTENER_PATH, &form(&listening_entry("a", "1")))
+            .send("POST", LISTENER_PATH, &poll_form(&listening_entry("a", "1")))
             .await
             .status,
         400
@@ -268,7 +268,7 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
     let unchanged = client.poll_without_waiting(&listening_entry("a", "1")).await;
     assert_eq!((unchanged.status, unchanged.body.as_str()), (200, ""));
     let short = client
-        .send("POST", LISTENER_PATH, &form(&listening_entry("a", "0")))
+        .send("POST", LISTENER_PATH, &poll_form(&listening_entry("a", "0")))
         .await;
     assert_eq!(short.body, "a%02g%01\n");
     let header = |name: &str| short.headers.get(name).and_then(|value| value.to_str().ok());

@@ -14,11 +14,11 @@ use support::wait::{wait_until, with_timeout};
 async fn exchange(http: SocketAddr, request: &str) -> String {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut answer = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut answer))
+    let mut response = String::new();
+    with_timeout("an answer", socket.read_to_string(&mut response))
         .await
         .expect("an answer");
-    answer
+    response
 }
 
 async fn metrics_page(http: SocketAddr) -> String {
@@ -33,8 +33,8 @@ async fn publish(http: SocketAddr, number: u32) {
     let target = format!("/nacos/v1/cs/configs?dataId=d{number}&group=g&content=c");
     let request =
         format!("POST {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-    let answer = exchange(http, &request).await;
-    assert!(answer.ends_with("true"), "{answer}");
+    let response = exchange(http, &request).await;
+    assert!(response.ends_with("true"), "{response}");
 }
 
 /// Returns the value of the metric line that begins with `name`.

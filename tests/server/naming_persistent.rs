@@ -66,11 +66,11 @@ async fn list_service_instances(http: SocketAddr, name: &str) -> Option<Vec<(u64
         "GET /nacos/v1/ns/instance/list?serviceName={name} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"
     );
     socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut answer = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut answer))
+    let mut response = String::new();
+    with_timeout("an answer", socket.read_to_string(&mut response))
         .await
         .expect("an answer");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head");
     if !head.starts_with("HTTP/1.1 200") {
         return None;
     }
@@ -122,7 +122,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let unchecked = Command::Naming(NamingCommand::ClusterPut {
         service: service(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
-        set: set.clone(),
+        settings: set.clone(),
         ephemeral: false,
     });
     assert_eq!(propose(&server, unchecked).await, Outcome::NamingDone);
@@ -159,7 +159,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let checked = Command::Naming(NamingCommand::ClusterPut {
         service: service(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
-        set: ClusterMetadata {
+        settings: ClusterMetadata {
             checker: "{\"type\":\"TCP\"}".into(),
             ..set
         },

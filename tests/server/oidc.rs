@@ -15,7 +15,7 @@ const USERS_PATH: &str = "/nacos/v3/console/rnacos/access/users";
 const OIDC_LOGIN_PATH: &str = "/v3/auth/oidc/login?here=1";
 
 /// Starts a server that requires authentication everywhere and uses this provider.
-async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
+async fn start_oidc_auth_server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
@@ -48,8 +48,8 @@ impl Browser {
         let cookies = cookies.join("; ");
         let request =
             format!("GET {path} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookies}\r\n\r\n");
-        let answer = server.send_raw(request).await;
-        for cookie in response_cookies(&answer) {
+        let response = server.send_raw(request).await;
+        for cookie in response_cookies(&response) {
             let (name, value) = cookie
                 .split(';')
                 .next()
@@ -57,7 +57,7 @@ impl Browser {
                 .expect("a pair");
             self.0.insert(name.to_owned(), value.to_owned());
         }
-        answer
+        response
     }
 
     /// Runs the login flow through the provider. Returns the console page that it finally redirects to.
@@ -79,22 +79,22 @@ impl Browser {
     }
 }
 
-fn response_cookies(answer: &HttpResponse) -> Vec<&str> {
-    let lines = answer.head.lines().filter_map(|line| line.split_once(':'));
+fn response_cookies(response: &HttpResponse) -> Vec<&str> {
+    let lines = response.head.lines().filter_map(|line| line.split_once(':'));
     lines
         .filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"))
         .map(|(_, value)| value.trim())
         .collect()
 }
 
-fn location(answer: &HttpResponse) -> &str {
-    assert_eq!(answer.status, 302, "{answer:?}");
-    answer.header("location").expect("an address")
+fn location(response: &HttpResponse) -> &str {
+    assert_eq!(response.status, 302, "{response:?}");
+    response.header("location").expect("an address")
 }
 
-fn response_data(answer: &HttpResponse) -> Value {
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+fn response_data(response: &HttpResponse) -> Value {
+    assert_eq!(response.status, 200, "{response:?}");
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -122,11 +122,11 @@ async fn listed_user(server: &TestServer, admin: &str, name: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn login_flow_uses_registered_address_and_returns_to_own_page() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     // A login that starts at another address is first redirected to the address that is registered with the provider.
-    let answer = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
+    let response = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
     assert_eq!(
-        location(&answer),
+        location(&response),
         "http://nacos.example.com/v3/auth/oidc/login?here=1&page=%2Fconfigs"
     );
     let away = test_server.get(&format!("{OIDC_LOGIN_PATH}&page=/configs")).await;
@@ -169,10 +169,10 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
         "RNACOS_OIDC_REDIRECT_URL",
         "https://nacos.example.com/nacos/v3/auth/oidc/callback",
     )];
-    let test_server = server(&provider, &secure).await;
-    let answer = test_server.get("/v3/auth/oidc/login").await;
+    let test_server = start_oidc_auth_server(&provider, &secure).await;
+    let response = test_server.get("/v3/auth/oidc/login").await;
     assert_eq!(
-        location(&answer),
+        location(&response),
         "https://nacos.example.com/nacos/v3/auth/oidc/login?here=1&page=%2F"
     );
     assert!(response_cookies(&test_server.get(OIDC_LOGIN_PATH).await)[0].ends_with("; Secure"));
@@ -182,7 +182,7 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_determine_permissions_at_each_login() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = token(&test_server, "nacos").await;
     let mut ann = Browser::default();
     assert_eq!(ann.log_in(&test_server, &provider).await, "/");
@@ -242,7 +242,7 @@ async fn groups_determine_permissions_at_each_login() {
 #[tokio::test(flavor = "multi_thread")]
 async fn external_account_cannot_take_existing_user_name() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = token(&test_server, "nacos").await;
     post(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
     let mut browser = Browser::default();
@@ -268,7 +268,7 @@ async fn external_account_cannot_take_existing_user_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unresponsive_provider_ends_no_sessions() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     let mut ann = Browser::default();
     ann.log_in(&test_server, &provider).await;
     let away = Browser::default().get(&test_server, OIDC_LOGIN_PATH).await;
@@ -319,7 +319,7 @@ async fn first_administrator_cannot_come_from_provider() {
 #[tokio::test(flavor = "multi_thread")]
 async fn applications_authenticate_with_provider_tokens() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = token(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
@@ -376,10 +376,10 @@ async fn applications_authenticate_with_provider_tokens() {
     .map(|claims| provider.token(claims));
     for token in [&other, &nobody, &person] {
         assert_eq!(ask("GET", CONFIG_PATH, token).await.status, 403);
-        let refused = client
+        let rejected = client
             .send_request_with_headers(&query, &[("accessToken", token)])
             .await;
-        assert_eq!(refused.body["errorCode"], 403, "{refused:?}");
+        assert_eq!(rejected.body["errorCode"], 403, "{rejected:?}");
     }
     test_server.close().await;
 }
@@ -387,7 +387,7 @@ async fn applications_authenticate_with_provider_tokens() {
 #[tokio::test(flavor = "multi_thread")]
 async fn user_gets_group_roles_not_client_roles() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = token(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
@@ -429,7 +429,7 @@ async fn user_gets_group_roles_not_client_roles() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sso_only_mode_limits_passwords_to_applications() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
+    let test_server = start_oidc_auth_server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
     let admin = token(&test_server, "nacos").await;
     let shop = create_user(&test_server, &admin, "shop", "*:*:*", "rw").await;
     assert_eq!(
@@ -440,10 +440,10 @@ async fn sso_only_mode_limits_passwords_to_applications() {
         404
     );
     let list = format!("/v3/console/core/namespace/list?accessToken={shop}");
-    let refused = test_server.get(&list).await;
+    let rejected = test_server.get(&list).await;
     assert!(
-        refused.status == 403 && refused.body.contains("for applications only"),
-        "{refused:?}"
+        rejected.status == 403 && rejected.body.contains("for applications only"),
+        "{rejected:?}"
     );
     let in_console = async |user: &str| {
         let form = login_form(user);

@@ -41,9 +41,9 @@ async fn send_request_from_address(last: u8, server: &TestServer, line: &str) ->
     send_request(&mut connect(last, server.address()).await, line).await
 }
 
-fn response_data(answer: &HttpResponse) -> Value {
-    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
-    assert_eq!(answer.status, 200, "{body}");
+fn response_data(response: &HttpResponse) -> Value {
+    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
+    assert_eq!(response.status, 200, "{body}");
     body["data"].take()
 }
 
@@ -79,12 +79,12 @@ async fn connect_sdk_client(last: u8, server: &TestServer) -> (Client, Stream) {
     (client, stream)
 }
 
-fn frame(message: &impl Message) -> Bytes {
+fn encode_request(message: &impl Message) -> Bytes {
     nacos::request_frame(message, &[], "10.1.2.3")
 }
 
 fn instance_request_frame(kind: &'static str, service: &str, port: i32) -> Bytes {
-    frame(&InstanceRequest {
+    encode_request(&InstanceRequest {
         service_name: service.into(),
         kind: kind.into(),
         instance: Instance {
@@ -148,28 +148,28 @@ async fn server_with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>)
 async fn delayed_publishes_keep_order_and_rejected_ones_are_not_applied() {
     let (server, (mut client, _stream), burst) = server_with_write_limit().await;
     let publishes = (0..50).map(|number: usize| {
-        frame(&ConfigPublishRequest {
+        encode_request(&ConfigPublishRequest {
             data_id: "a".into(),
             group: "g".into(),
             content: number.to_string().into(),
             ..ConfigPublishRequest::default()
         })
     });
-    let answers = send_pipelined(&mut client, burst.into_iter().chain(publishes))
+    let responses = send_pipelined(&mut client, burst.into_iter().chain(publishes))
         .await
         .split_off(40);
     assert!(
-        answers.iter().all(|(kind, _)| kind == "ConfigPublishResponse"),
-        "{answers:?}"
+        responses.iter().all(|(kind, _)| kind == "ConfigPublishResponse"),
+        "{responses:?}"
     );
-    assert!(answers.iter().any(|(_, code)| *code == 503), "{answers:?}");
+    assert!(responses.iter().any(|(_, code)| *code == 503), "{responses:?}");
     // On a slow machine a publish may time out. It is then unknown whether it was applied.
-    let last_made = answers.iter().rposition(|(_, code)| *code == 0);
+    let last_made = responses.iter().rposition(|(_, code)| *code == 0);
     let stored: Option<usize> = server.get(CONFIG_PATH).await.body.parse().ok();
-    assert!(stored >= last_made, "{stored:?} of {answers:?}");
+    assert!(stored >= last_made, "{stored:?} of {responses:?}");
     assert!(
-        stored.is_none_or(|number| answers[number].1 != 503),
-        "{stored:?} of {answers:?}"
+        stored.is_none_or(|number| responses[number].1 != 503),
+        "{stored:?} of {responses:?}"
     );
     assert_eq!(delay_reason(&server, "127.0.0.2").await, "limit 1");
     server.close().await;
@@ -180,8 +180,8 @@ async fn delayed_registration_is_not_applied_after_deregistration() {
     let (server, (mut client, _stream), burst) = server_with_write_limit().await;
     let mut last = vec![instance_request_frame("registerInstance", "s", 80); 6];
     last.push(instance_request_frame("deregisterInstance", "s", 80));
-    let answers = send_pipelined(&mut client, burst.into_iter().chain(last)).await;
-    assert_eq!(answers.last(), Some(&("InstanceResponse".to_owned(), 0)));
+    let responses = send_pipelined(&mut client, burst.into_iter().chain(last)).await;
+    assert_eq!(responses.last(), Some(&("InstanceResponse".to_owned(), 0)));
     assert_eq!(listed_instance_count(&server, "s").await, 0);
     server.close().await;
 }
@@ -201,8 +201,8 @@ async fn exempt_requests_bypass_reject_all_limit() {
         ..ConfigQueryRequest::default()
     };
     let frames = [
-        frame(&query),
-        frame(&HealthCheckRequest::default()),
+        encode_request(&query),
+        encode_request(&HealthCheckRequest::default()),
         instance_request_frame("deregisterInstance", "s", 80),
     ];
     let lines = [
@@ -242,14 +242,14 @@ async fn exempt_requests_bypass_reject_all_limit() {
 async fn administrator_cannot_be_locked_out_by_own_limit() {
     let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", "correct-horse-9")]).await;
     let log_in = async || {
-        let answer = server
+        let response = server
             .post("/nacos/v1/auth/login", "username=nacos&password=correct-horse-9")
             .await;
-        let answer: Value = serde_json::from_str(&answer.body).unwrap_or_default();
-        answer["accessToken"]
+        let response: Value = serde_json::from_str(&response.body).unwrap_or_default();
+        response["accessToken"]
             .as_str()
             .map(|token| format!("accessToken={token}"))
-            .ok_or(answer.clone())
+            .ok_or(response.clone())
     };
     let token = wait_until("the administrator exists", log_in).await;
     let nothing = "address=127.0.0.0/8&requests=0&connections=0";
@@ -317,10 +317,10 @@ async fn limit_supports_observe_mode_and_expires() {
 #[tokio::test]
 async fn limits_need_feature_level_4() {
     let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let refused = server.post(LIMITS_PATH, "user=shop&writes=1").await;
+    let rejected = server.post(LIMITS_PATH, "user=shop&writes=1").await;
     assert!(
-        refused.body.contains("limits need feature level 4"),
-        "{refused:?}"
+        rejected.body.contains("limits need feature level 4"),
+        "{rejected:?}"
     );
     server.close().await;
 }
@@ -380,10 +380,10 @@ async fn new_applications_connect_despite_connection_leak() {
         leaked.push(connect_sdk_client(2, &server).await);
     }
     let mut beyond = Client::from_stream(connect(2, server.grpc_address()).await).await;
-    let refused = beyond.call(&ServerCheckRequest::default()).await;
+    let rejected = beyond.call(&ServerCheckRequest::default()).await;
     assert!(
-        matches!(refused, CallOutcome::Status(..) | CallOutcome::Broken(_)),
-        "{refused:?}"
+        matches!(rejected, CallOutcome::Status(..) | CallOutcome::Broken(_)),
+        "{rejected:?}"
     );
     connect_sdk_client(3, &server).await;
 
@@ -465,11 +465,11 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
 async fn urgent_work_runs_while_workers_are_blocked() {
     let (begin, started) = tokio::sync::oneshot::channel();
     let (ask, asked) = tokio::sync::oneshot::channel();
-    let (answer, answered) = std::sync::mpsc::sync_channel(1);
-    let work = tokio::spawn(engine::urgent::run_urgent(async move {
+    let (response, answered) = std::sync::mpsc::sync_channel(1);
+    let work = tokio::spawn(engine::urgent::run_with_priority(async move {
         begin.send(()).expect("the test waits");
         asked.await.expect("a question");
-        answer.send(()).expect("the test waits");
+        response.send(()).expect("the test waits");
     }));
     started.await.expect("the work begins");
     let flood = tokio::spawn(async move {

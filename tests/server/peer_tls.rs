@@ -16,7 +16,7 @@ const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
 /// A node that is not running.
 struct Node {
     id: &'static str,
-    folder: Arc<TempDir>,
+    dir: Arc<TempDir>,
     /// HTTP port and gRPC port, which stay the same across restarts.
     ports: [String; 2],
     join: Option<String>,
@@ -33,11 +33,11 @@ impl Node {
     }
 
     fn new(id: &'static str, join: Option<String>) -> Node {
-        let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+        let dir = Arc::new(tempfile::tempdir().expect("a folder"));
         let ports = [ports::free(), ports::free()].map(|port| port.to_string());
         Node {
             id,
-            folder,
+            dir,
             ports,
             join,
         }
@@ -45,7 +45,7 @@ impl Node {
 
     /// Starts the node. It can be started again after it was closed.
     async fn start(&self, settings: &[(&str, &str)]) -> Result<TestServer, String> {
-        let dir = self.folder.path().display().to_string();
+        let dir = self.dir.path().display().to_string();
         let mut all = vec![
             ("RNACOS_RAFT_NODE_ID", self.id),
             ("RNACOS_DATA_DIR", &*dir),
@@ -59,13 +59,13 @@ impl Node {
         all.extend(settings);
         let started = Box::pin(Server::start(Settings::with(&all).expect("settings"))).await;
         started
-            .map(|server| TestServer::from_server(server, self.folder.clone()))
+            .map(|server| TestServer::from_server(server, self.dir.clone()))
             .map_err(|error| format!("{error:#}"))
     }
 }
 
 /// Creates a certificate in its own directory.
-fn certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
+fn create_certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
     let dir = tempfile::tempdir().expect("a folder");
     let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", order);
@@ -108,7 +108,7 @@ async fn member_status_contains(server: &TestServer, text: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_requiring_tls_form_cluster() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
     let one = Node::first()
         .start(&tls_settings(&files, "require"))
@@ -125,15 +125,15 @@ async fn nodes_requiring_tls_form_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_are_rolled_out_node_by_node() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
     let without = Node::first().start(&[TOKEN]).await.expect("a node");
-    let refusal = Node::joining("2", &without)
+    let rejection = Node::joining("2", &without)
         .start(&tls_settings(&files, "require"))
         .await
         .err();
-    let refusal = refusal.expect("it joins nobody in clear text");
-    assert!(refusal.contains("does not accept TLS"), "{refusal}");
+    let rejection = rejection.expect("it joins nobody in clear text");
+    assert!(rejection.contains("does not accept TLS"), "{rejection}");
     let with = Node::joining("2", &without)
         .start(&tls_settings(&files, "prefer"))
         .await;
@@ -153,27 +153,27 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
     let authority = CertificateAuthority::new("clients");
     let dir = tempfile::tempdir().expect("a folder");
     let clients = authority.write(dir.path());
-    let (by, for_servers_only) = (Some(&authority), true);
+    let (issuer, for_servers_only) = (Some(&authority), true);
     let orders = [
         CertificateSpec {
-            by,
+            issuer,
             for_servers_only,
             ..CertificateSpec::default()
         },
         CertificateSpec {
-            by,
-            ends_in_days: Some(-3),
+            issuer,
+            expires_in_days: Some(-3),
             ..CertificateSpec::default()
         },
         CertificateSpec::default(),
         CertificateSpec {
-            by,
+            issuer,
             ..CertificateSpec::default()
         },
     ];
     for (number, order) in orders.into_iter().enumerate() {
         for mode in ["prefer", "require"] {
-            let (_folder, files) = certificate(order);
+            let (_folder, files) = create_certificate(order);
             let files = files.settings();
             let mut settings = tls_settings(&files, mode);
             settings.push(("RNACOS_TLS_CLIENT_CA_FILE", &clients));
@@ -191,7 +191,7 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
 /// The certificate and key on disk no longer match. The nodes reconnect after a restart of either one.
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_renewal_does_not_partition_cluster() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     let names = files.settings();
     let settings = tls_settings(&names, "require");
     let first = Node::first();
@@ -223,7 +223,7 @@ async fn failed_renewal_does_not_partition_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_start_requires_valid_tls_files() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     files.write_mismatched_certificate();
     let names = files.settings();
     let error = Node::first()

@@ -11,32 +11,32 @@ use support::test_server::TestServer;
 
 /// Retries a query until the new node's registry responds.
 async fn get_when_ready(server: &TestServer, target: &str) -> Value {
-    let answer = wait_until(target, async || {
-        Some(server.get(target).await).filter(|answer| answer.status != 503)
+    let response = wait_until(target, async || {
+        Some(server.get(target).await).filter(|response| response.status != 503)
     })
     .await;
-    assert_eq!(answer.status, 200, "{target}: {}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(response.status, 200, "{target}: {}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
 async fn start_server() -> TestServer {
     // With these settings the routes of the console need no login.
     let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let made = server
+    let created = server
         .post(
             "/nacos/v3/admin/core/namespace",
             "customNamespaceId=prod&namespaceName=prod",
         )
         .await;
-    assert_eq!(made.status, 200, "{}", made.body);
+    assert_eq!(created.status, 200, "{}", created.body);
     server
 }
 
 async fn publish(server: &TestServer, namespace: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&namespaceId={namespace}&content={content}");
-    let answer = server.post("/nacos/v3/admin/cs/config", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v3/admin/cs/config", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -239,8 +239,8 @@ async fn unreadable_config_is_not_reported_missing() {
         ("public", "one"),
     ] {
         let form = format!("namespaceId={namespace}&groupName=g&dataId={data_id}&content=1");
-        let answer = accounts::post(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
-        assert_eq!(answer.status, 200, "{}", answer.body);
+        let response = accounts::post(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
+        assert_eq!(response.status, 200, "{}", response.body);
     }
     let ann = accounts::create_user(&server, &admin, "ann", "public:*:*", "r").await;
     let form = "role=of-ann&resource=prod:g:config/open&action=r";
@@ -303,8 +303,8 @@ async fn description_update_keeps_content() {
     publish(&server, "public", "a", "content").await;
     let put = "PUT /nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y HTTP/1.1\r\n\
                host: x\r\n\r\n";
-    let answer = server.send_raw(put).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.send_raw(put).await;
+    assert_eq!(response.status, 200, "{}", response.body);
     let found = get_when_ready(&server, "/nacos/v3/admin/cs/config?dataId=a&groupName=g").await;
     assert_eq!(
         (&found["content"], &found["desc"], &found["configTags"]),
@@ -369,11 +369,11 @@ async fn machine_taken_offline_temporarily_returns_automatically() {
         }
     );
     // A new node is briefly at the first feature level, and rejects this change until the level is raised.
-    let answer = wait_until("the feature level", async || {
-        Some(server.send_raw(&put).await).filter(|answer| answer.status != 503)
+    let response = wait_until("the feature level", async || {
+        Some(server.send_raw(&put).await).filter(|response| response.status != 503)
     })
     .await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    assert_eq!(response.status, 200, "{}", response.body);
     let found = get_when_ready(&server, machine).await;
     let found = found.as_array().expect("instances");
     assert!(
@@ -584,8 +584,8 @@ async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
     let server = start_server().await;
     publish(&server, "public", "a", "1").await;
     let variant = "dataId=a&groupName=g&grayName=canary&grayRuleExp=env=canary&content=2";
-    let answer = server.post("/nacos/v3/console/cs/config/gray", variant).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v3/console/cs/config/gray", variant).await;
+    assert_eq!(response.status, 200, "{}", response.body);
     publish(&server, "public", "b", "1").await;
     let found = get_when_ready(&server, "/nacos/v3/console/rnacos/configs?order=name").await;
     let rows = found["pageItems"].as_array().expect("a page");
@@ -594,25 +594,25 @@ async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
     let id = rows[0]["id"].as_str().expect("an id");
     // The ID list is as long as one for 10,000 configs.
     let ids = format!("ids={id}{}", ",999999999".repeat(10_000));
-    let answer = server.post("/nacos/v3/console/cs/config/export2", &ids).await;
-    assert_eq!(answer.status, 200);
-    assert!(answer.body.starts_with("PK"), "a zip file");
+    let response = server.post("/nacos/v3/console/cs/config/export2", &ids).await;
+    assert_eq!(response.status, 200);
+    assert!(response.body.starts_with("PK"), "a zip file");
     // The export format cannot represent namespaces.
     publish(&server, "prod", "a", "1").await;
     let found = get_when_ready(&server, "/nacos/v3/console/rnacos/configs?name=a").await;
     let rows = found["pageItems"].as_array().expect("a page").iter();
     let ids: Vec<_> = rows.filter_map(|row| row["id"].as_str()).collect();
-    let answer = server
+    let response = server
         .post(
             "/nacos/v3/console/cs/config/export2",
             &format!("ids={}", ids.join(",")),
         )
         .await;
-    assert_eq!(answer.status, 400, "{}", answer.body);
+    assert_eq!(response.status, 400, "{}", response.body);
     assert!(
-        answer.body.contains("in more than one namespace"),
+        response.body.contains("in more than one namespace"),
         "{}",
-        answer.body
+        response.body
     );
     server.close().await;
 }

@@ -25,10 +25,10 @@ impl Client<'_> {
             self.1,
             body.len()
         );
-        let answer = self.0.send_raw(request).await;
-        match answer.status {
-            200 => Ok(serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()),
-            _ => Err(answer.body),
+        let response = self.0.send_raw(request).await;
+        match response.status {
+            200 => Ok(serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()),
+            _ => Err(response.body),
         }
     }
 
@@ -69,10 +69,10 @@ async fn administrator(server: &TestServer) -> Client<'_> {
     Client(server, token(server, "nacos").await)
 }
 
-fn assert_rejection_contains(answer: Result<Value, String>, part: &str) {
+fn assert_rejection_contains(response: Result<Value, String>, part: &str) {
     assert!(
-        answer.as_ref().is_err_and(|body| body.contains(part)),
-        "{part}: {answer:?}"
+        response.as_ref().is_err_and(|body| body.contains(part)),
+        "{part}: {response:?}"
     );
 }
 
@@ -99,10 +99,10 @@ async fn setting_rule_reports_its_effects() {
     assert_eq!(meant["warnings"].as_array().map(Vec::len), Some(2), "{meant}");
     assert!(meant["leftOpen"].to_string().contains("\"prompt\""), "{meant}");
     admin.send_ok("PUT", &rule).await;
-    let made = admin.propose("a: 1", None).await.expect("a proposal");
+    let created = admin.propose("a: 1", None).await.expect("a proposal");
     assert!(
-        made["warnings"].to_string().contains("too few users can approve"),
-        "{made}"
+        created["warnings"].to_string().contains("too few users can approve"),
+        "{created}"
     );
 
     let writer = Client(
@@ -179,9 +179,9 @@ async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
         .propose("sale: on", Some(2_000))
         .await
         .expect("an earlier time");
-    for made in [on, off] {
+    for created in [on, off] {
         admin
-            .wait_for_proposal(&made["id"], |one| one["phase"] == "published")
+            .wait_for_proposal(&created["id"], |one| one["phase"] == "published")
             .await;
     }
     server.close().await;
@@ -222,10 +222,10 @@ async fn only_deleted_account_loses_approval() {
             .for_each(|(_, value)| value.push('a'));
     });
     for name in ["ann", "bob", "cat"] {
-        let answer = server
+        let response = server
             .post("/nacos/v1/auth/login", &format!("username={name}&password=other"))
             .await;
-        assert_eq!(answer.status, 403, "{answer:?}");
+        assert_eq!(response.status, 403, "{response:?}");
     }
     admin.wait_for_proposal(&id, |one| one["given"] == 2).await;
     assert_rejection_contains(

@@ -53,7 +53,7 @@ async fn stop_rejecting(server: &TestServer) {
     );
 }
 
-fn instance(kind: &'static str, service: &'static str) -> InstanceRequest<'static> {
+fn instance_request(kind: &'static str, service: &'static str) -> InstanceRequest<'static> {
     InstanceRequest {
         service_name: service.into(),
         kind: kind.into(),
@@ -83,7 +83,7 @@ async fn rejected_registration_and_subscription_take_effect_later() {
     };
     assert_eq!(
         client
-            .send_request(&instance("registerInstance", "shop"))
+            .send_request(&instance_request("registerInstance", "shop"))
             .await
             .body["errorCode"],
         503
@@ -102,7 +102,7 @@ async fn rejected_registration_and_subscription_take_effect_later() {
 #[tokio::test]
 async fn pending_redo_does_not_mark_node_full() {
     let (server, mut client) = rejecting_server().await;
-    client.send_request(&instance("registerInstance", "shop")).await;
+    client.send_request(&instance_request("registerInstance", "shop")).await;
     wait_until("the repeated request is refused too", async || {
         let metrics = server.get("/metrics").await.body;
         let value = |name: &str| -> u64 {
@@ -122,16 +122,16 @@ async fn deregistration_and_disconnect_cancel_rejected_registration() {
     let (server, mut client) = rejecting_server().await;
     let mut leaving = Client::connect_to_address(server.grpc_address()).await;
     leaving
-        .send_request(&instance("registerInstance", "disconnected"))
+        .send_request(&instance_request("registerInstance", "disconnected"))
         .await;
     drop(leaving);
     client
-        .send_request(&instance("registerInstance", "deregistered"))
+        .send_request(&instance_request("registerInstance", "deregistered"))
         .await;
     client
-        .send_request(&instance("deregisterInstance", "deregistered"))
+        .send_request(&instance_request("deregisterInstance", "deregistered"))
         .await;
-    client.send_request(&instance("registerInstance", "wanted")).await;
+    client.send_request(&instance_request("registerInstance", "wanted")).await;
     stop_rejecting(&server).await;
     wait_until("the last one is listed", async || {
         is_listed(&server, "wanted").await

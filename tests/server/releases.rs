@@ -12,15 +12,15 @@ use support::test_server::TestServer;
 
 /// A server that requires authentication, with the namespaces `test` and `prod`.
 struct ReleaseFixture {
-    door: TestServer,
+    server: TestServer,
     admin: String,
 }
 
 impl ReleaseFixture {
     async fn open() -> ReleaseFixture {
-        let door = server_with_auth().await;
-        let admin = token(&door, "nacos").await;
-        let site = ReleaseFixture { door, admin };
+        let server = server_with_auth().await;
+        let admin = token(&server, "nacos").await;
+        let site = ReleaseFixture { server, admin };
         for id in ["test", "prod"] {
             let form = format!("namespaceId={id}&namespaceName={id}");
             site.send_admin_request("POST", "/v3/admin/core/namespace", &form)
@@ -29,14 +29,14 @@ impl ReleaseFixture {
         site
     }
 
-    async fn user(&self, name: &str, resource: &str, action: &str) -> String {
-        create_user(&self.door, &self.admin, name, resource, action).await
+    async fn add_user(&self, name: &str, resource: &str, action: &str) -> String {
+        create_user(&self.server, &self.admin, name, resource, action).await
     }
 
     async fn allow_emergencies(&self, name: &str) {
         let form = format!("role=ROLE_EMERGENCY&username={name}");
-        let answer = post(&self.door, "/nacos/v1/auth/roles", &form, &self.admin).await;
-        assert_eq!(answer.status, 200);
+        let response = post(&self.server, "/nacos/v1/auth/roles", &form, &self.admin).await;
+        assert_eq!(response.status, 200);
     }
 
     async fn send(&self, token: &str, verb: &str, target: &str, body: &str) -> (u16, Value) {
@@ -45,9 +45,9 @@ impl ReleaseFixture {
              content-length: {}\r\n\r\n{body}",
             body.len()
         );
-        let answer = self.door.send_raw(request).await;
-        let mut body: Value = serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("{answer:?}"));
-        (answer.status, body["data"].take())
+        let response = self.server.send_raw(request).await;
+        let mut body: Value = serde_json::from_str(&response.body).unwrap_or_else(|_| panic!("{response:?}"));
+        (response.status, body["data"].take())
     }
 
     /// Sends a request as the administrator, and returns the `data` field of the response.
@@ -86,11 +86,11 @@ impl ReleaseFixture {
     }
 }
 
-fn change(namespace: &str, name: &str, content: Option<&str>) -> Value {
+fn config_change(namespace: &str, name: &str, content: Option<&str>) -> Value {
     json!({"namespaceId": namespace, "groupName": "g", "dataId": name, "content": content})
 }
 
-fn form(fields: &[(&str, &str)]) -> String {
+fn encode_form(fields: &[(&str, &str)]) -> String {
     form_urlencoded::Serializer::new(String::new())
         .extend_pairs(fields)
         .finish()
@@ -124,7 +124,7 @@ fn ai_target(kind: &str, namespace: &str, version: &str, template: &str) -> Stri
     };
     format!(
         "/v3/console/ai/{path}?namespaceId={namespace}&withRelease=true&{}",
-        form(&fields)
+        encode_form(&fields)
     )
 }
 
@@ -139,11 +139,11 @@ fn merge_json_objects(mut object: Value, more: Value) -> Value {
 async fn history_and_audit_record_id_of_multi_entry_release() {
     let site = ReleaseFixture::open().await;
     let first = site
-        .release(json!({"changes": [change("prod", "a", Some("1"))]}))
+        .release(json!({"changes": [config_change("prod", "a", Some("1"))]}))
         .await;
     let id = &first["release"];
     let second = site
-        .release(json!({"changes": [change("prod", "b", Some("1"))], "partOf": id}))
+        .release(json!({"changes": [config_change("prod", "b", Some("1"))], "partOf": id}))
         .await;
     assert!(id.is_u64() && second["release"] == *id, "{first} {second}");
     let history = site
@@ -159,16 +159,16 @@ async fn history_and_audit_record_id_of_multi_entry_release() {
         .await;
     let ids = [0, 1, 2].map(|row| &audit["items"][row]["release"]);
     assert_eq!(ids, [id, id, &Value::Null]);
-    let other = site.user("tess", "test:*:*", "rw").await;
-    let joined = json!({"changes": [change("test", "a", Some("1"))], "partOf": id});
+    let other = site.add_user("tess", "test:*:*", "rw").await;
+    let joined = json!({"changes": [config_change("test", "a", Some("1"))], "partOf": id});
     assert_eq!(site.try_release(&other, &joined).await.0, 400);
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_request_is_rejected() {
     let site = ReleaseFixture::open().await;
-    let changes = json!({"changes": [change("prod", "a", Some("1"))]});
+    let changes = json!({"changes": [config_change("prod", "a", Some("1"))]});
     for more in [
         json!({"dryrun": true}),
         json!({"changes": []}),
@@ -179,10 +179,10 @@ async fn ambiguous_request_is_rejected() {
         json!({"atMs": 1}),
         json!({"reason": "x".repeat(1_025)}),
     ] {
-        let (status, why) = site
+        let (status, reason) = site
             .try_release(&site.admin, &merge_json_objects(changes.clone(), more.clone()))
             .await;
-        assert_eq!(status, 400, "{more}: {why}");
+        assert_eq!(status, 400, "{more}: {reason}");
     }
     let plain = "/v3/admin/cs/config?namespaceId=prod&groupName=g&dataId=a&content=1&dryRun=true";
     assert_eq!(site.send(&site.admin, "POST", plain, "").await.0, 400);
@@ -193,7 +193,7 @@ async fn ambiguous_request_is_rejected() {
     assert_eq!(site.send(&site.admin, "POST", proposals, &proposed).await.0, 400);
     let batch = format!(
         "/v3/admin/cs/config/batch?{}",
-        form(&[("changes", &misspelled.to_string())])
+        encode_form(&[("changes", &misspelled.to_string())])
     );
     assert_eq!(site.send(&site.admin, "POST", &batch, "").await.0, 400);
     let asked = merge_json_objects(changes.clone(), json!({"dryRun": true})).to_string();
@@ -205,14 +205,14 @@ async fn ambiguous_request_is_rejected() {
         200
     );
     assert_eq!(site.config("prod", "a").await[0][0], Value::Null);
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_can_propose_cloning_configs() {
     let site = ReleaseFixture::open().await;
-    let reader = site.user("rita", "*:*:*", "r").await;
-    let changes = ["a", "b"].map(|name| change("test", name, Some("new")));
+    let reader = site.add_user("rita", "*:*:*", "r").await;
+    let changes = ["a", "b"].map(|name| config_change("test", name, Some("new")));
     site.release(json!({"changes": changes})).await;
     let mut chosen = Vec::new();
     for name in ["a", "b"] {
@@ -243,13 +243,13 @@ async fn reader_can_propose_cloning_configs() {
     )
     .await;
     assert_eq!(site.config("prod", "b").await[0][0], "new");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
     let site = ReleaseFixture::open().await;
-    let tess = site.user("tess", "test:*:*", "rw").await;
+    let tess = site.add_user("tess", "test:*:*", "rw").await;
     site.send_admin_request(
         "POST",
         "/v1/auth/permissions",
@@ -258,10 +258,10 @@ async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
     .await;
     // The scheduled time is in 2096, so it is never reached.
     let timed =
-        |namespace, at_ms: i64| json!({"changes": [change(namespace, "a", Some("1"))], "atMs": at_ms});
+        |namespace, at_ms: i64| json!({"changes": [config_change(namespace, "a", Some("1"))], "atMs": at_ms});
     let own = site.try_release(&tess, &timed("test", 4_000_000_000_000)).await.1["proposal"].take();
     let other = site.release(timed("prod", 4_000_000_001_000)).await["proposal"].take();
-    let revised = json!({"changes": [change("prod", "a", Some("2"))], "proposal": own, "revision": own});
+    let revised = json!({"changes": [config_change("prod", "a", Some("2"))], "proposal": own, "revision": own});
     assert_eq!(site.try_release(&tess, &revised).await.0, 200);
     let shown = site
         .send_admin_request("GET", "/v3/console/rnacos/proposals", &format!("id={other}"))
@@ -270,5 +270,5 @@ async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
         [&shown[0]["isOutdated"], &shown[0]["configs"][0]["oldMd5"]],
         [&json!(false), &json!("")]
     );
-    site.door.close().await;
+    site.server.close().await;
 }

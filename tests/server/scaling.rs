@@ -37,7 +37,7 @@ async fn cluster_scales_1_3_5_3_under_writes() {
         assert!(out.contains("from the cluster (members: "), "{out}");
         // Clients may still send requests to the removed node until it notices its removal. Its responses must be
         // correct.
-        let gone = cluster.take(id);
+        let gone = cluster.take_node(id);
         let sentence = with_timeout("it finds out", gone.server().failed()).await;
         assert!(sentence.contains("was removed from the cluster"), "{sentence}");
         gone.stop().await;
@@ -58,7 +58,7 @@ async fn removed_leader_transfers_leadership_and_exits() {
     writers.wait_for_writes(3).await;
     let leader = cluster.leader().await;
     cluster.run_action_ok(ClusterAction::Remove { id: leader }).await;
-    let gone = cluster.take(leader);
+    let gone = cluster.take_node(leader);
     let sentence = with_timeout("it finds out", gone.server().failed()).await;
     assert!(sentence.contains("was removed from the cluster"), "{sentence}");
     gone.stop().await;
@@ -77,7 +77,7 @@ async fn dead_node_is_removed_and_rejoins_wiped() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
-    let dead = cluster.take(3);
+    let dead = cluster.take_node(3);
     let port = dead.grpc_port();
     dead.stop().await;
     writers.set_addresses(cluster.http_addresses());
@@ -87,10 +87,10 @@ async fn dead_node_is_removed_and_rejoins_wiped() {
     assert!(!view.is_healthy(), "{view}");
     assert!(view.to_string().contains("rnacos cluster remove 3"), "{view}");
     // Node 3 is down. If node 2 were removed as well, there would be no majority.
-    let refusal = cluster
+    let rejection = cluster
         .run_action_expecting_rejection(ClusterAction::Remove { id: 2 })
         .await;
-    assert!(refusal.contains("without a majority"), "{refusal}");
+    assert!(rejection.contains("without a majority"), "{rejection}");
 
     // The ID belongs to the lost data directory, so the new node is rejected with a message that says what to do.
     let wiped = Node::fresh(3).at_port(port).joining(cluster.peer_address());
@@ -128,13 +128,13 @@ async fn nodes_restarted_at_new_addresses_are_found() {
     for moving in [&[2_u64][..], &[2, 3]] {
         let mut stopped = Vec::new();
         for id in moving {
-            stopped.push(cluster.take(*id).stop_keeping_data().await);
+            stopped.push(cluster.take_node(*id).stop_keeping_data().await);
         }
         if moving.len() == 2 {
             // Without a leader the new addresses cannot be stored in the membership.
             cluster
                 .node(1)
-                .wait("give up leading or following", |status| status.leader().is_none())
+                .wait_for_status("give up leading or following", |status| status.leader().is_none())
                 .await;
         }
         for node in stopped {
@@ -157,7 +157,7 @@ async fn nodes_restarted_at_new_addresses_are_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn corrected_address_replaces_wrong_one() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    let mut node = cluster.take(3).stop_keeping_data().await;
+    let mut node = cluster.take_node(3).stop_keeping_data().await;
     let wrong = support::ports::free();
     node.wrong_port = Some(wrong);
     let running = node.try_start().await.expect("it starts");
@@ -167,7 +167,7 @@ async fn corrected_address_replaces_wrong_one() {
             .values()
             .any(|member| member.address.ends_with(&format!(":{wrong}")))
     };
-    cluster.node(1).wait("learn the wrong address", is_wrong).await;
+    cluster.node(1).wait_for_status("learn the wrong address", is_wrong).await;
     let mut node = running.stop_keeping_data().await;
     node.wrong_port = None;
     cluster.add(node.try_start().await.expect("it starts again"));
@@ -180,18 +180,18 @@ async fn lagging_node_gets_snapshot_under_writes() {
     let mut cluster = Cluster::start_with_voters(3, small_log_tuning()).await;
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
-    let behind = cluster.take(3).stop_keeping_data().await;
+    let behind = cluster.take_node(3).stop_keeping_data().await;
     writers.set_addresses(cluster.http_addresses());
     let end = behind.last_log_index();
     // Afterwards the logs of both other nodes begin after the end of this node's log, so it needs a snapshot.
     for id in [1, 2] {
         cluster
             .node(id)
-            .wait("cut its log", |status| status.raft.base > end)
+            .wait_for_status("cut its log", |status| status.raft.base > end)
             .await;
     }
     let node = behind.try_start().await.expect("it starts");
-    node.wait("install a snapshot", |status| {
+    node.wait_for_status("install a snapshot", |status| {
         status.counts.snapshots_installed > 0
     })
     .await;
@@ -210,7 +210,7 @@ async fn rolling_restart_under_writes_loses_nothing() {
     let writers = Writers::start(3, cluster.http_addresses());
     for id in 1..=3 {
         writers.wait_for_writes(5).await;
-        let stopped = cluster.take(id).stop_keeping_data().await;
+        let stopped = cluster.take_node(id).stop_keeping_data().await;
         writers.set_addresses(cluster.http_addresses());
         writers.wait_for_writes(5).await;
         cluster.add(stopped.try_start().await.expect("it starts again"));
@@ -228,7 +228,7 @@ async fn rolling_restart_under_writes_loses_nothing() {
 async fn idle_leader_stops_without_timeouts() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let leader = cluster.leader().await;
-    let node = cluster.take(leader);
+    let node = cluster.take_node(leader);
     let consensus = node.server().consensus().clone();
     // `stop` fails if a step of the shutdown times out. Only the leadership transfer needs a separate check.
     node.stop().await;
@@ -301,28 +301,28 @@ async fn cluster_command_prints_text_and_json() {
     let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     cluster.wait_until_applied().await;
     let server = cluster.peer_address();
-    let (code, out, err) = command(&["cluster", "status", "--at", &server]).await;
+    let (code, out, err) = run_binary(&["cluster", "status", "--at", &server]).await;
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("ID  ADDRESS"), "{out}");
     assert_eq!(out.matches("ok\n").count(), 3, "{out}");
-    let (code, out, _) = command(&["cluster", "status", "--json", "--at", &server]).await;
+    let (code, out, _) = run_binary(&["cluster", "status", "--json", "--at", &server]).await;
     assert_eq!(code, 0, "{out}");
     let view: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(view["members"].as_array().map(Vec::len), Some(3), "{out}");
     assert_eq!(view["attention"].as_array().map(Vec::len), Some(0), "{out}");
-    let (code, _, err) = command(&["cluster", "remove", "7", "--at", &server]).await;
+    let (code, _, err) = run_binary(&["cluster", "remove", "7", "--at", &server]).await;
     assert_eq!(code, 1, "{err}");
     assert!(
         err.contains("node 7 is not a member of this cluster (members: 1, 2, 3)"),
         "{err}"
     );
-    let (code, out, _) = command(&["cluster", "transfer", "7", "--json", "--at", &server]).await;
+    let (code, out, _) = run_binary(&["cluster", "transfer", "7", "--json", "--at", &server]).await;
     assert_eq!(code, 1, "{out}");
     assert!(out.starts_with(r#"{"outcome":"not-done","#), "{out}");
-    let (code, _, err) = command(&["cluster", "remove", "0", "--at", &server]).await;
+    let (code, _, err) = run_binary(&["cluster", "remove", "0", "--at", &server]).await;
     assert_eq!(code, 2, "{err}");
     cluster.stop().await;
-    let (code, _, err) = command(&["cluster", "status", "--at", &server]).await;
+    let (code, _, err) = run_binary(&["cluster", "status", "--at", &server]).await;
     assert_eq!(code, 1, "{err}");
     assert!(
         err.contains("no member is responding") && err.contains("--at HOST:PORT"),
@@ -331,7 +331,7 @@ async fn cluster_command_prints_text_and_json() {
 }
 
 /// Runs the binary. Returns exit code, standard output and standard error.
-async fn command(arguments: &[&str]) -> (i32, String, String) {
+async fn run_binary(arguments: &[&str]) -> (i32, String, String) {
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     command
         .args(arguments)

@@ -22,8 +22,8 @@ async fn set_syntax_check(server: &TestServer, mode: &str, patterns: &str) {
     let target =
         format!("/nacos/v3/console/rnacos/syntax?namespaceId=public&mode={mode}&patterns={patterns}");
     let put = format!("PUT {target} HTTP/1.1\r\nhost: x\r\n\r\n");
-    let answer = server.send_raw(put).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.send_raw(put).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
 /// Publishes through one of the routes.
@@ -46,15 +46,15 @@ async fn import(server: &TestServer, data_id: &str, content: &str) -> Value {
          content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
-    let answer = server.send_raw([request.as_bytes(), &body].concat()).await;
-    let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-    answer["data"].clone()
+    let response = server.send_raw([request.as_bytes(), &body].concat()).await;
+    let response: Value = serde_json::from_str(&response.body).expect("JSON");
+    response["data"].clone()
 }
 
 async fn get_json(server: &TestServer, target: &str) -> Value {
-    let answer = server.get(&format!("/nacos{target}")).await;
-    assert_eq!(answer.status, 200, "{target}: {}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = server.get(&format!("/nacos{target}")).await;
+    assert_eq!(response.status, 200, "{target}: {}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -73,12 +73,12 @@ async fn invalid_content_is_rejected_on_every_write_path() {
             "&grayName=n&grayType=beta&grayRuleExp=10.0.0.1",
         ),
     ] {
-        let answer = publish(&server, path, "a.yaml", &format!("&content={INVALID_YAML}{more}")).await;
-        assert_eq!(answer.status, 400, "{path}{more}: {}", answer.body);
+        let response = publish(&server, path, "a.yaml", &format!("&content={INVALID_YAML}{more}")).await;
+        assert_eq!(response.status, 400, "{path}{more}: {}", response.body);
         assert!(
-            answer.body.contains(EXPECTED_SYNTAX_ERROR),
+            response.body.contains(EXPECTED_SYNTAX_ERROR),
             "{path}{more}: {}",
-            answer.body
+            response.body
         );
     }
     let mut sdk = Client::connect_to_address(server.grpc_address()).await;
@@ -88,20 +88,20 @@ async fn invalid_content_is_rejected_on_every_write_path() {
         content: "a: b: c".into(),
         ..ConfigPublishRequest::default()
     };
-    let answer = sdk.send_request(&request).await;
-    assert_eq!(answer.body["errorCode"], 400, "{:?}", answer.body);
+    let response = sdk.send_request(&request).await;
+    assert_eq!(response.body["errorCode"], 400, "{:?}", response.body);
     let imported = import(&server, "a.yaml", "a: b: c").await;
     assert_eq!(imported["succCount"], 0, "{imported}");
     assert!(imported.to_string().contains(EXPECTED_SYNTAX_ERROR), "{imported}");
 
     // A copy from a namespace without the check.
-    let made = server
+    let created = server
         .post(
             "/nacos/v3/admin/core/namespace",
             "customNamespaceId=free&namespaceName=free",
         )
         .await;
-    assert_eq!(made.status, 200, "{}", made.body);
+    assert_eq!(created.status, 200, "{}", created.body);
     let free = format!("&namespaceId=free&content={INVALID_YAML}");
     assert_eq!(
         publish(&server, "/v3/admin/cs/config", "a.yaml", &free)
@@ -131,8 +131,8 @@ async fn invalid_content_is_rejected_on_every_write_path() {
         ("b.yaml", "&content=a%3A%20b%3A%20c&encryptedDataKey=k"),
         ("b.yaml", "&content=a%3A%20b%3A%20c&tag=t"),
     ] {
-        let answer = publish(&server, "/v3/admin/cs/config", data_id, more).await;
-        assert_eq!(answer.status, 200, "{data_id}{more}: {}", answer.body);
+        let response = publish(&server, "/v3/admin/cs/config", data_id, more).await;
+        assert_eq!(response.status, 200, "{data_id}{more}: {}", response.body);
     }
     set_syntax_check(
         &server,
@@ -155,9 +155,9 @@ async fn invalid_content_is_rejected_on_every_write_path() {
 async fn warning_appears_in_response_history_and_audit_log() {
     let server = start_server("warn").await;
     let more = format!("&content={INVALID_YAML}&message=why");
-    let answer = publish(&server, "/v3/admin/cs/config", "a.yaml", &more).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    let warning = answer.header("x-rnacos-warning").expect("a warning");
+    let response = publish(&server, "/v3/admin/cs/config", "a.yaml", &more).await;
+    assert_eq!(response.status, 200, "{}", response.body);
+    let warning = response.header("x-rnacos-warning").expect("a warning");
     assert!(warning.starts_with(EXPECTED_SYNTAX_ERROR), "{warning}");
     let imported = import(&server, "b.yaml", "a: b: c").await;
     assert_eq!(imported["succCount"], 1, "{imported}");
@@ -214,15 +214,15 @@ async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
     ] {
         let request = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
         // A new node gives the same response until it is ready.
-        let answer = wait_until("it names the feature level", async || {
-            let answer = server.send_raw(&request).await;
+        let response = wait_until("it names the feature level", async || {
+            let response = server.send_raw(&request).await;
             let names_it = ["need feature level 3", "needs feature level 3"]
                 .iter()
-                .any(|text| answer.body.contains(text));
-            if names_it { Ok(answer) } else { Err(answer) }
+                .any(|text| response.body.contains(text));
+            if names_it { Ok(response) } else { Err(response) }
         })
         .await;
-        assert_eq!(answer.status, 503);
+        assert_eq!(response.status, 503);
     }
     server.close().await;
 }

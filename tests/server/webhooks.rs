@@ -15,9 +15,9 @@ enum ReceiverBehavior {
     Accepts,
     Refuses,
     /// Responds with a 10 MB body.
-    Talks,
+    LargeResponse,
     /// Accepts only messages with at most this many changes, like a proxy that limits the request size.
-    Small(usize),
+    SizeLimited(usize),
     /// Asks the sender to retry after 7 s.
     Busy,
     /// Asks the sender to stop sending messages.
@@ -29,7 +29,7 @@ enum ReceiverBehavior {
 struct ReceivedMessage {
     head: String,
     body: Value,
-    mood: ReceiverBehavior,
+    behavior: ReceiverBehavior,
 }
 
 impl ReceivedMessage {
@@ -48,7 +48,7 @@ impl ReceivedMessage {
 #[derive(Clone)]
 struct Receiver {
     url: String,
-    mood: Arc<Mutex<ReceiverBehavior>>,
+    behavior: Arc<Mutex<ReceiverBehavior>>,
     received: Arc<Mutex<Vec<ReceivedMessage>>>,
 }
 
@@ -58,7 +58,7 @@ impl Receiver {
         let address = listener.local_addr().expect("its address");
         let receiver = Receiver {
             url: format!("http://{address}/hook?token=hidden"),
-            mood: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
+            behavior: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
             received: Arc::default(),
         };
         let here = receiver.clone();
@@ -76,17 +76,17 @@ impl Receiver {
                     }
                     assert!(count > 0, "half a request: {text}");
                 };
-                let mood = *here.mood.lock().expect("the mood");
-                let received = ReceivedMessage { head, body, mood };
+                let behavior = *here.behavior.lock().expect("the mood");
+                let received = ReceivedMessage { head, body, behavior };
                 let count = received.targets().len();
                 here.received.lock().expect("the messages").push(received);
-                let (status, length) = match mood {
-                    ReceiverBehavior::Small(most) if count > most => ("413 Content Too Large", 2),
-                    ReceiverBehavior::Accepts | ReceiverBehavior::Small(_) => ("200 OK", 2),
+                let (status, length) = match behavior {
+                    ReceiverBehavior::SizeLimited(max) if count > max => ("413 Content Too Large", 2),
+                    ReceiverBehavior::Accepts | ReceiverBehavior::SizeLimited(_) => ("200 OK", 2),
                     ReceiverBehavior::Refuses => ("500 Internal Server Error", 2),
                     ReceiverBehavior::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
                     ReceiverBehavior::Gone => ("410 Gone", 2),
-                    ReceiverBehavior::Talks => ("200 OK", 10 << 20),
+                    ReceiverBehavior::LargeResponse => ("200 OK", 10 << 20),
                 };
                 let head =
                     format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
@@ -111,18 +111,18 @@ impl Receiver {
 
 async fn add_webhook(server: &TestServer, url: &str, more: &str) -> Value {
     let url = url.replace(':', "%3A").replace('?', "%3F").replace('=', "%3D");
-    let answer = server
+    let response = server
         .post("/nacos/v3/console/rnacos/webhooks", &format!("url={url}{more}"))
         .await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(response.status, 200, "{}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
 async fn publish(server: &TestServer, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&content={content}&message=why");
-    let answer = server.post("/nacos/v3/admin/cs/config", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v3/admin/cs/config", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
 /// Imports configs named `c0`, `c1` and so on from a zip file.
@@ -147,10 +147,10 @@ async fn import(server: &TestServer, count: usize) {
 }
 
 async fn send_test_message(server: &TestServer) -> Value {
-    let answer = server
+    let response = server
         .post("/nacos/v3/console/rnacos/webhooks/test", "number=1")
         .await;
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -164,8 +164,8 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     let receiver = Receiver::open().await;
     publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
-    let made = add_webhook(&server, &receiver.url, filter).await;
-    assert!(made["secret"].as_str().expect("a secret").starts_with("whsec_"));
+    let created = add_webhook(&server, &receiver.url, filter).await;
+    assert!(created["secret"].as_str().expect("a secret").starts_with("whsec_"));
     publish(&server, "b", "1").await;
     publish(&server, "a1", "1").await;
     let first = receiver.wait_for_message(|one| !one.targets().is_empty()).await;
@@ -191,18 +191,18 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     );
 
     // Rejected changes are resent, together with the changes since then.
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Refuses;
+    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Refuses;
     publish(&server, "a2", "1").await;
     receiver
-        .wait_for_message(|one| one.mood == ReceiverBehavior::Refuses)
+        .wait_for_message(|one| one.behavior == ReceiverBehavior::Refuses)
         .await;
     publish(&server, "a3", "1").await;
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Talks;
+    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::LargeResponse;
     let again = receiver
-        .wait_for_message(|one| one.mood == ReceiverBehavior::Talks)
+        .wait_for_message(|one| one.behavior == ReceiverBehavior::LargeResponse)
         .await;
     assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Accepts;
+    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Accepts;
     publish(&server, "a4", "1").await;
     let last = receiver
         .wait_for_message(|one| one.targets().contains(&"public:g:config/a4"))
@@ -214,10 +214,10 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     );
 
     let attempts = wait_until("the last attempt is listed", async || {
-        let answer = server
+        let response = server
             .get("/nacos/v3/console/rnacos/webhooks/deliveries?number=1")
             .await;
-        let attempts = serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take();
+        let attempts = serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take();
         attempts.as_array().filter(|all| all.len() == 4).cloned()
     })
     .await;
@@ -250,7 +250,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
     ];
     let server = TestServer::open(&settings).await;
     let receiver = Receiver::open().await;
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Small(30);
+    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::SizeLimited(30);
     publish(&server, "before", "0").await;
     add_webhook(
         &server,
@@ -371,13 +371,13 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
     backup
         .env_clear()
         .env("RNACOS_URL", format!("http://{}", server.address()));
-    let made = backup
+    let created = backup
         .arg("backup")
         .arg(&file)
         .arg("--without-users")
         .output()
         .expect("it runs");
-    assert!(made.status.success(), "{made:?}");
+    assert!(created.status.success(), "{created:?}");
     let before = number_of_a_change(&server, "before").await;
     assert!(before < 10, "the number of the audit log: {before}");
     server.close().await;
@@ -397,7 +397,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let (server, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Busy;
+    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Busy;
     // The form escapes the `%` of `%23` once more.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");
     add_webhook(&server, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
@@ -405,9 +405,9 @@ async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let first = receiver.wait_for_message(|_| true).await;
     // The expected value is "ci:hidden#" in Base64.
     assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Gone;
+    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Gone;
     let second = receiver
-        .wait_for_message(|one| one.mood == ReceiverBehavior::Gone)
+        .wait_for_message(|one| one.behavior == ReceiverBehavior::Gone)
         .await;
     let sent_ms = |one: &ReceivedMessage| one.body["sentMs"].as_i64().expect("a time");
     assert!(sent_ms(&second) - sent_ms(&first) >= 7_000);

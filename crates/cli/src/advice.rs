@@ -26,10 +26,10 @@ const LOGIN_ERRORS: [(&str, &str); 7] = [
 pub(crate) fn error_with_hint(error: &ClientError) -> String {
     let text = error.to_string();
     let has = |part: &str| text.contains(part);
-    if let (ClientError::NotAllowed(_), Some((_, why))) =
+    if let (ClientError::NotAllowed(_), Some((_, reason))) =
         (error, LOGIN_ERRORS.iter().find(|(part, _)| has(part)))
     {
-        return (*why).to_owned();
+        return (*reason).to_owned();
     }
     let text = strip_error_codes(&text);
     let advice = match error {
@@ -76,7 +76,7 @@ fn strip_error_codes(text: &str) -> String {
 /// Replaces the server's hint to propose a change with `advice`. Used by commands that have no `--propose` flag.
 pub(crate) fn replace_propose_hint(failure: Failure, advice: &str) -> Failure {
     match failure {
-        Failure::Client(ClientError::NotAllowed(why)) if why.contains("others must approve") => {
+        Failure::Client(ClientError::NotAllowed(reason)) if reason.contains("others must approve") => {
             ClientError::NotAllowed(format!("{APPROVAL_REQUIRED_MESSAGE}: {advice}")).into()
         }
         failure => failure,

@@ -17,7 +17,7 @@ use crate::arguments::ai::{
     ChangeFlags, DeleteOptions, DocumentCommand, NamespaceTarget, PromptCommand, SkillCommand,
 };
 use crate::config::text_file::read_text;
-use crate::output::{field, format_count};
+use crate::output::{field_or_empty, format_count};
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
@@ -35,7 +35,7 @@ pub(super) enum AiEntryKind {
 
 impl AiEntryKind {
     /// Path of the routes for this kind, relative to `/v3/admin/ai`.
-    fn path(self) -> &'static str {
+    fn api_path(self) -> &'static str {
         match self {
             AiEntryKind::Mcp => "/mcp",
             AiEntryKind::Agent => "/a2a",
@@ -64,8 +64,8 @@ impl AiEntryKind {
     }
 
     /// Extracts the entry's name from a row of a list response.
-    fn name(self, row: &Value) -> String {
-        field(
+    fn entry_name(self, row: &Value) -> String {
+        field_or_empty(
             row,
             if self == AiEntryKind::Prompt {
                 "promptKey"
@@ -114,16 +114,16 @@ async fn list(
     ];
     let found = context
         .client
-        .extension_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
+        .extension_list(&format!("/v3/admin/ai{}/list", kind.api_path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
-        let description = field(row, "description")
+        let description = field_or_empty(row, "description")
             .lines()
             .next()
             .unwrap_or_default()
             .to_owned();
         [
-            kind.name(row),
+            kind.entry_name(row),
             kind.latest_version(row).unwrap_or_else(|| "-".to_owned()),
             description,
         ]
@@ -150,11 +150,11 @@ async fn latest_version(
         ("search", "accurate"),
         (kind.name_parameter(), name),
     ];
-    let path = format!("/v3/admin/ai{}/list", kind.path());
+    let path = format!("/v3/admin/ai{}/list", kind.api_path());
     match context.client.extension_list(&path, &params).await {
         Ok(rows) => Ok(rows
             .iter()
-            .find(|row| kind.name(row) == name)
+            .find(|row| kind.entry_name(row) == name)
             .and_then(|row| kind.latest_version(row))),
         Err(ClientError::NotAllowed(_)) => Ok(None),
         Err(error) => Err(error.into()),
@@ -184,14 +184,14 @@ async fn not_found_message(
         (AiEntryKind::Agent, None) => "/version/list",
         _ => "",
     };
-    let path = format!("/v3/admin/ai{}{end}", kind.path());
+    let path = format!("/v3/admin/ai{}{end}", kind.api_path());
     match context
         .client
         .request_extension(Method::GET, &path, &params)
         .await
     {
         Ok(_) => Ok(None),
-        Err(ClientError::NotFound(why)) => Ok(Some(why)),
+        Err(ClientError::NotFound(reason)) => Ok(Some(reason)),
         Err(error) => Err(error),
     }
 }
@@ -213,7 +213,7 @@ async fn remove(
     place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
-    let (mut context, route) = (place.write_context(settings).await?, way.route.route());
+    let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
     let (whole, kept) = (
         format!("{} {name}", kind.display_name()),
         deleted.keep.map(|kept| kept.to_string()),
@@ -229,10 +229,10 @@ async fn remove(
     // Except for MCP servers, the server responds "ok" even if the entry does not exist. A user without read
     // permission can still delete the entry.
     if kind != AiEntryKind::Mcp
-        && let Ok(Some(why)) =
+        && let Ok(Some(reason)) =
             not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
-        return Output::already_removed_result(context.json, deleted.existence.must_exist, why);
+        return Output::already_removed_result(context.json, deleted.existence.must_exist, reason);
     }
     confirm(&context, "delete", &what, &route)?;
     let mut params = vec![
@@ -247,8 +247,8 @@ async fn remove(
         ""
     };
     let change = AiWriteRequest {
-        verb: Method::DELETE,
-        path: &format!("{}{end}", kind.path()),
+        method: Method::DELETE,
+        path: &format!("{}{end}", kind.api_path()),
         params: &params,
         file: None,
     };
@@ -260,7 +260,7 @@ async fn remove(
             kind.display_name()
         );
     }
-    Ok(release::output(
+    Ok(release::release_output(
         &context,
         outcome_message(["delete", "deleted"], &what, &released, &route),
         &released,
@@ -281,7 +281,7 @@ pub(super) async fn run_document_command(
                 (kind.name_parameter(), name),
             ];
             params.extend(release.as_deref().map(|version| ("version", version)));
-            let path = format!("/v3/admin/ai{}", kind.path());
+            let path = format!("/v3/admin/ai{}", kind.api_path());
             let found = context
                 .client
                 .request_extension(Method::GET, &path, &params)
@@ -361,8 +361,8 @@ async fn put_prompt(
 ) -> CommandResult {
     let template = read_text(file)?.text;
     if template.trim().is_empty() {
-        let why = format!("{} is empty; a prompt must have content", file.display());
-        return Err(Failure::NotDone(why));
+        let reason = format!("{} is empty; a prompt must have content", file.display());
+        return Err(Failure::Failed(reason));
     }
     let mut context = place.write_context(settings).await?;
     let variables = match template_variables(&mut context, name, &template, place).await {
@@ -383,11 +383,11 @@ async fn put_prompt(
         Some(_) => latest_version(&mut context, AiEntryKind::Prompt, name, place).await?,
         None => None,
     };
-    let mut made = publish(&mut context, name, params, None, way, place).await?;
-    let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&made.version);
-    made.said
+    let mut created = publish(&mut context, name, params, None, way, place).await?;
+    let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&created.version);
+    created.message
         .extend(before.filter(is_greater).map(|before| not_latest_suffix(&before)));
-    Ok(release::output(&context, made.said, &made.released))
+    Ok(release::release_output(&context, created.message, &created.released))
 }
 
 /// Returns the variables of the latest version as JSON, for use with a new template. If the newest version is
@@ -437,7 +437,7 @@ async fn publish(
     place: &NamespaceTarget,
 ) -> Result<VersionPublishResult, Failure> {
     let (route, noun) = (
-        way.route.route(),
+        way.route.release_mode(),
         file.map_or(AiEntryKind::Prompt, |_| AiEntryKind::Skill)
             .display_name(),
     );

@@ -37,11 +37,11 @@ use self::follow::FollowCommand;
 use self::import::{ExportCommand, ImportCommand};
 use self::limit::LimitCommand;
 use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
-use self::server::Server;
+use self::server::ConnectionArgs;
 use self::webhook::WebhookCommand;
 use crate::profile;
 use crate::selection::ServerSelection;
-use engine::settings::{self, Loaded, Mistakes, SETTINGS, Setting, interval};
+use engine::settings::{self, LoadedSettings, Mistakes, SETTINGS, Setting, parse_interval};
 
 /// The command-line arguments, other than the settings.
 #[derive(Clone, Debug, Parser)]
@@ -135,21 +135,21 @@ pub(crate) enum Command {
     ///
     /// Run this command on the machine of a running node. It requires write access to the data directory instead of
     /// credentials.
-    User(Local<UserCommand>),
+    User(DataDirCommand<UserCommand>),
     /// Manage roles and their users.
     ///
     /// Run this command on the machine of a running node. It requires write access to the data directory instead of
     /// credentials.
-    Role(Local<RoleCommand>),
+    Role(DataDirCommand<RoleCommand>),
     /// Manage the permissions of roles.
     ///
     /// Run this command on the machine of a running node. It requires write access to the data directory instead of
     /// credentials.
-    Permission(Local<PermissionCommand>),
+    Permission(DataDirCommand<PermissionCommand>),
     /// Show or change the members of a running cluster.
     Cluster(ClusterCommand),
     /// Inspect or repair the data directory of a stopped node.
-    Recover(Local<RecoverCommand>),
+    Recover(DataDirCommand<RecoverCommand>),
     /// Print a shell completion script.
     Completions {
         /// Shell to generate the script for.
@@ -168,7 +168,7 @@ pub(crate) enum Command {
 /// A command that operates on a data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(arg_required_else_help = true)]
-pub(crate) struct Local<C: Subcommand> {
+pub(crate) struct DataDirCommand<C: Subcommand> {
     #[command(subcommand)]
     pub(crate) command: C,
     /// Print JSON.
@@ -178,7 +178,7 @@ pub(crate) struct Local<C: Subcommand> {
 
 /// The `--must-exist` flag, for commands that succeed by default if the object does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Existence {
+pub(crate) struct MustExistFlag {
     /// Exit with code 1 if the object does not exist, instead of printing a warning.
     #[arg(long)]
     pub(crate) must_exist: bool,
@@ -187,7 +187,7 @@ pub(crate) struct Existence {
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct ChangesCommand {
     /// Show only changes newer than this duration, for example 90m, 6h or 2d.
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = interval)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_interval)]
     pub(crate) since: Duration,
     /// Show only changes to objects (configs, services, users and so on) whose name contains this string.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
@@ -199,7 +199,7 @@ pub(crate) struct ChangesCommand {
     #[arg(long, value_name = "NUMBER", default_value_t = 5_000)]
     pub(crate) limit: usize,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -209,7 +209,7 @@ pub(crate) struct ClientsCommand {
     #[arg(long)]
     pub(crate) refused: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -222,7 +222,7 @@ pub(crate) struct HealthCommand {
     #[arg(long)]
     pub(crate) ready: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 const EXAMPLES: &str = "\
@@ -262,9 +262,9 @@ pub(crate) enum Action {
 
 /// A parsed command line and the loaded settings.
 #[derive(Clone, Debug)]
-pub(crate) struct Parsed {
+pub(crate) struct ParsedCommandLine {
     pub(crate) action: Action,
-    pub(crate) loaded: Loaded,
+    pub(crate) loaded: LoadedSettings,
     pub(crate) selection: ServerSelection,
     /// Whether the command has `--json`.
     pub(crate) json: bool,
@@ -282,7 +282,7 @@ pub enum Refusal {
 }
 
 /// Reads the command line and the settings of this process.
-pub(crate) fn from_process() -> Result<Parsed, Refusal> {
+pub(crate) fn from_process() -> Result<ParsedCommandLine, Refusal> {
     read(std::env::args_os(), settings::environment(), settings::read_file)
 }
 
@@ -291,7 +291,7 @@ pub(crate) fn read<A>(
     arguments: impl IntoIterator<Item = A>,
     environment: BTreeMap<String, String>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<Parsed, Refusal>
+) -> Result<ParsedCommandLine, Refusal>
 where
     A: Into<OsString> + Clone,
 {
@@ -307,23 +307,23 @@ where
             .try_get_matches_from(&arguments)
             .map_err(Refusal::CommandLine)
     };
-    let mut matches = parse(grammar())?;
-    let profile = deepest::<String>(&matches, "profile");
+    let mut matches = parse(build_cli())?;
+    let profile = innermost_flag_value::<String>(&matches, "profile");
     // An invalid profile is reported when the command creates its client.
     if let Some(namespace) = profile
         .as_ref()
-        .and_then(|name| profile::read(name).ok()?.remove(NAMESPACE))
+        .and_then(|name| profile::read(name).ok()?.remove(NAMESPACE_ENV_VAR))
     {
-        matches = parse(with_default_namespace(grammar(), namespace.leak()))?;
+        matches = parse(with_default_namespace(build_cli(), namespace.leak()))?;
     }
     let arguments = Arguments::from_arg_matches(&matches).map_err(Refusal::CommandLine)?;
     let flags = SETTINGS.iter().filter_map(|setting| {
-        let value = deepest(&matches, setting.name)?;
+        let value = innermost_flag_value(&matches, setting.name)?;
         Some((setting.name.to_owned(), value))
     });
     let (flags, file): (BTreeMap<_, _>, _) = (flags.collect(), arguments.env_file.as_deref());
     if let Some(Command::Dev(command)) = arguments.command {
-        return read_dev(command, flags, file);
+        return load_dev_settings(command, flags, file);
     }
     // The file may be a pipe, so it is read only once.
     let (path, in_file) = (file.unwrap_or(Path::new(".env")), OnceCell::new());
@@ -341,19 +341,19 @@ where
     let loaded =
         settings::read(flags.clone(), environment.clone(), file, read_file).map_err(Refusal::Mistakes)?;
     let selection = ServerSelection {
-        url: deepest(&matches, "url"),
+        url: innermost_flag_value(&matches, "url"),
         profile,
         flags,
         environment,
         file: (path.to_owned(), in_file.into_inner().unwrap_or_default()),
     };
-    let json = deepest(&matches, "json").unwrap_or_default();
+    let json = innermost_flag_value(&matches, "json").unwrap_or_default();
     let action = match arguments.command {
         Some(command) => Action::Run(command),
         None if arguments.print_settings => Action::PrintSettings,
         None => Action::Serve,
     };
-    Ok(Parsed {
+    Ok(ParsedCommandLine {
         action,
         loaded,
         selection,
@@ -362,10 +362,10 @@ where
 }
 
 /// Environment variable that sets the default of `--namespace`.
-const NAMESPACE: &str = "RNACOS_NAMESPACE";
+const NAMESPACE_ENV_VAR: &str = "RNACOS_NAMESPACE";
 
 fn with_default_namespace(command: clap::Command, namespace: &'static str) -> clap::Command {
-    let command = command.mut_args(|arg| match arg.get_env().is_some_and(|name| name == NAMESPACE) {
+    let command = command.mut_args(|arg| match arg.get_env().is_some_and(|name| name == NAMESPACE_ENV_VAR) {
         true => arg.default_value(namespace),
         false => arg,
     });
@@ -373,21 +373,21 @@ fn with_default_namespace(command: clap::Command, namespace: &'static str) -> cl
 }
 
 /// Loads the settings of `rnacos dev` from flags only, so that a test gets the same server on every machine.
-fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) -> Result<Parsed, Refusal> {
-    let conflict = |why: &str| {
+fn load_dev_settings(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) -> Result<ParsedCommandLine, Refusal> {
+    let conflict = |reason: &str| {
         let kind = clap::error::ErrorKind::ArgumentConflict;
-        Refusal::CommandLine(clap::Error::raw(kind, format!("{why}\n")))
+        Refusal::CommandLine(clap::Error::raw(kind, format!("{reason}\n")))
     };
     if file.is_some() {
         return Err(conflict(
             "`rnacos dev` does not read a settings file; pass the settings as flags",
         ));
     }
-    let flags = crate::dev::with_dev_defaults(&command, flags).map_err(|why| conflict(&why))?;
+    let flags = crate::dev::with_dev_defaults(&command, flags).map_err(|reason| conflict(&reason))?;
     let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
     let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(Refusal::Mistakes)?;
     let action = Action::Dev(command, flags);
-    Ok(Parsed {
+    Ok(ParsedCommandLine {
         action,
         loaded,
         selection: ServerSelection::default(),
@@ -397,8 +397,8 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
 
 /// Builds the clap definition: all commands, and one flag per setting. Commands accept all settings, but
 /// their help shows only the relevant ones.
-pub(crate) fn grammar() -> clap::Command {
-    let server = with_synonyms(Arguments::command()).args(SETTINGS.iter().map(flag));
+pub(crate) fn build_cli() -> clap::Command {
+    let server = with_command_aliases(Arguments::command()).args(SETTINGS.iter().map(setting_to_arg));
     let names = server
         .get_subcommands()
         .map(|command| command.get_name().to_owned());
@@ -411,7 +411,7 @@ pub(crate) fn grammar() -> clap::Command {
                 .args(
                     SETTINGS
                         .iter()
-                        .map(|setting| flag(setting).hide(is_hidden(setting))),
+                        .map(|setting| setting_to_arg(setting).hide(is_hidden(setting))),
                 )
                 .after_help("This command also accepts the server settings as flags; see `rnacos --help`.")
         })
@@ -422,7 +422,7 @@ pub(crate) fn grammar() -> clap::Command {
 const SYNONYMS: [&[&str]; 3] = [&["ls", "list"], &["rm", "remove", "delete"], &["add", "create"]];
 
 /// Adds the synonyms of each command's name as hidden aliases.
-fn with_synonyms(command: clap::Command) -> clap::Command {
+fn with_command_aliases(command: clap::Command) -> clap::Command {
     let synonyms = SYNONYMS
         .into_iter()
         .find(|names| names.contains(&command.get_name()));
@@ -434,21 +434,21 @@ fn with_synonyms(command: clap::Command) -> clap::Command {
         .copied()
         .filter(is_new)
         .collect();
-    command.aliases(aliases).mut_subcommands(with_synonyms)
+    command.aliases(aliases).mut_subcommands(with_command_aliases)
 }
 
 /// Builds the clap definition without hidden settings flags, which would grow a completion script to several
 /// megabytes.
-pub(crate) fn shown_grammar() -> clap::Command {
-    let server = Arguments::command().args(SETTINGS.iter().map(|setting| flag(setting).global(false)));
+pub(crate) fn build_visible_cli() -> clap::Command {
+    let server = Arguments::command().args(SETTINGS.iter().map(|setting| setting_to_arg(setting).global(false)));
     server.mut_subcommands(|command| {
         let relevant = relevant_settings(command.get_name());
         let shown = SETTINGS.iter().filter(|setting| relevant.contains(&setting.name));
-        command.args(shown.map(flag))
+        command.args(shown.map(setting_to_arg))
     })
 }
 
-fn flag(setting: &Setting) -> Arg {
+fn setting_to_arg(setting: &Setting) -> Arg {
     Arg::new(setting.name)
         .long(setting.flag)
         .value_name(setting.value)
@@ -476,9 +476,9 @@ fn relevant_settings(command: &str) -> &'static [&'static str] {
 }
 
 /// The value of a flag, which may be given before or after a subcommand.
-fn deepest<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, name: &str) -> Option<T> {
+fn innermost_flag_value<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, name: &str) -> Option<T> {
     let below = matches
         .subcommand()
-        .and_then(|(_, matches)| deepest(matches, name));
+        .and_then(|(_, matches)| innermost_flag_value(matches, name));
     below.or_else(|| matches.try_get_one::<T>(name).ok().flatten().cloned())
 }

@@ -39,7 +39,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
                 }
             })?;
             let none = || {
-                Failure::NotDone(format!(
+                Failure::Failed(format!(
                     "config {} not found in the backup",
                     crate::config::full_name(name)
                 ))
@@ -51,7 +51,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
             })
         }
         (None, Some(file)) => create_backup(command, file, settings).await,
-        (None, None) => Err(Failure::NotDone("a backup file is required".to_owned())),
+        (None, None) => Err(Failure::Failed("a backup file is required".to_owned())),
     }
 }
 
@@ -79,7 +79,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;
     let (manifest, counts, _) = unfinished.verify_and_persist(|_| file.to_owned())?;
-    Ok(summary(command.server.json, &manifest, counts))
+    Ok(backup_summary(command.server.json, &manifest, counts))
 }
 
 /// Downloads a backup to a temporary file, which is deleted when the returned value is dropped.
@@ -110,7 +110,7 @@ fn check_free_space(streamed: &StreamedResponse, dir: &Path) -> Result<(), Failu
         .unwrap_or_default();
     let free = storage::statvfs(dir)().map_err(Failure::file(dir))?.free_bytes;
     if free < needed {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "not enough disk space in {}: {} MiB free, but the backup may need {} MiB",
             dir.display(),
             free >> 20,
@@ -126,9 +126,9 @@ async fn copy_response_body(mut streamed: StreamedResponse, out: &mut impl Write
         received += bytes.len() as u64;
         progress.set_position(received);
         out.write_all(&bytes)
-            .map_err(|error| Failure::NotDone(error.to_string()))?;
+            .map_err(|error| Failure::Failed(error.to_string()))?;
     }
-    out.flush().map_err(|error| Failure::NotDone(error.to_string()))
+    out.flush().map_err(|error| Failure::Failed(error.to_string()))
 }
 
 /// Reads a backup file, and shows the progress.
@@ -143,10 +143,10 @@ fn for_each_config(backup: &Backup, found: impl FnMut(EntryWithAuthor)) -> Resul
 fn verify(file: &Path, json: bool) -> CommandResult {
     let backup = Backup::open(file)?;
     let counts = read_with_progress(&backup, Backup::verify)?;
-    Ok(summary(json, &backup.manifest, counts))
+    Ok(backup_summary(json, &backup.manifest, counts))
 }
 
-fn summary(json: bool, manifest: &Manifest, counts: BackupItemCounts) -> Output {
+fn backup_summary(json: bool, manifest: &Manifest, counts: BackupItemCounts) -> Output {
     if json {
         return Output::json(
             &serde_json::json!({"manifest": manifest, "counts": counts, "hasSecrets": counts.secrets > 0}),
@@ -211,8 +211,8 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     if let Some(namespace) = &command.configs_of {
         return restore_configs(command, &backup, namespace, settings).await;
     }
-    if command.approval.route(false).needs_login() {
-        return Err(Failure::NotDone(
+    if command.approval.release_mode(false).needs_login() {
+        return Err(Failure::Failed(
             "nothing was changed: --propose, --at and --emergency require --configs-of".to_owned(),
         ));
     }
@@ -220,7 +220,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     let counts = read_with_progress(&backup, Backup::verify)?;
     if command.dry_run {
         backup.check_target(dir)?;
-        return Ok(summary(command.server.json, &backup.manifest, counts));
+        return Ok(backup_summary(command.server.json, &backup.manifest, counts));
     }
     let cluster = &settings.cluster;
     let id = read_with_progress(&backup, |backup| {
@@ -290,10 +290,10 @@ async fn restore_configs(
         }
     })?;
     if let Some(broken) = broken {
-        return Err(Failure::NotDone(broken));
+        return Err(Failure::Failed(broken));
     }
     if wanted.is_empty() {
-        return Err(Failure::NotDone(
+        return Err(Failure::Failed(
             "no matching config found in the backup".to_owned(),
         ));
     }
@@ -309,7 +309,7 @@ async fn restore_configs(
     let how = PlanOptions {
         message: &message,
         prune: None,
-        route: &command.approval.route(command.dry_run),
+        release_options: &command.approval.release_mode(command.dry_run),
         yes: command.yes,
     };
     publish(context, target, wanted, how).await

@@ -4,7 +4,7 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::output::{field, warn};
+use crate::output::{field_or_empty, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::format_date_time;
 
@@ -36,7 +36,7 @@ pub(super) async fn show_callers(
         );
         rows.push([
             "calls".to_owned(),
-            field(one, "name"),
+            field_or_empty(one, "name"),
             healthy,
             namespace_and_group(one),
         ]);
@@ -44,7 +44,7 @@ pub(super) async fn show_callers(
     for one in array_field(&found, "configs") {
         rows.push([
             "reads".to_owned(),
-            field(one, "dataId"),
+            field_or_empty(one, "dataId"),
             "-".to_owned(),
             namespace_and_group(one),
         ]);
@@ -52,12 +52,12 @@ pub(super) async fn show_callers(
     if rows.is_empty() {
         let like = context.client.services(namespace, service).await?;
         if !like.iter().any(|it| it.name == service && it.group == group) {
-            let why =
+            let reason =
                 crate::hints::missing_service_message(&mut context.client, (namespace, group, service)).await;
             if must_exist {
-                return Err(Failure::NotDone(why));
+                return Err(Failure::Failed(reason));
             }
-            warn(why);
+            warn(reason);
         }
     }
     Ok(Output::table(
@@ -70,9 +70,9 @@ pub(super) async fn show_callers(
 
 /// Returns the table row for one group of callers.
 fn caller_row(caller: &Value) -> [String; 4] {
-    let offered = array_field(caller, "services").map(|one| field(one, "name"));
+    let offered = array_field(caller, "services").map(|one| field_or_empty(one, "name"));
     let names: Vec<_> = offered
-        .chain([field(caller, "application")])
+        .chain([field_or_empty(caller, "application")])
         .filter(|name| !name.is_empty())
         .collect();
     let addresses: Vec<_> = array_field(caller, "addresses")
@@ -110,7 +110,7 @@ pub(super) async fn show_lost_services(mut context: Context) -> CommandResult {
             let lost = time(one, "atMs").unwrap_or_default();
             [
                 lost,
-                field(one, "name"),
+                field_or_empty(one, "name"),
                 number_field(one, "subscribers"),
                 namespace_and_group(one),
                 end,
@@ -134,5 +134,5 @@ fn number_field(value: &Value, name: &str) -> String {
 }
 
 fn namespace_and_group(value: &Value) -> String {
-    format!("{}/{}", field(value, "namespaceId"), field(value, "groupName"))
+    format!("{}/{}", field_or_empty(value, "namespaceId"), field_or_empty(value, "groupName"))
 }

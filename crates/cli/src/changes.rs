@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::Value;
 
 use crate::arguments::ChangesCommand;
-use crate::output::{field, format_count, warn};
+use crate::output::{field_or_empty, format_count, warn};
 use crate::{CommandResult, Context, Output};
 use client::ClientError;
 use domain::model::format_date_time;
@@ -33,8 +33,8 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             ("below", &below),
         ];
         let mut page = match context.client.request_extension(Method::GET, path, &params).await {
-            Err(ClientError::NotAllowed(why))
-                if path == AUDIT_API_PATH && why.contains("authorization failed") =>
+            Err(ClientError::NotAllowed(reason))
+                if path == AUDIT_API_PATH && reason.contains("authorization failed") =>
             {
                 path = ACTIVITY_API_PATH;
                 warn("you are not an administrator, so only changes within your permissions are shown");
@@ -63,15 +63,15 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         .iter()
         .map(|item| {
             let at_ms = item.get("atMs").and_then(Value::as_i64).unwrap_or_default();
-            let who = match field(item, "user") {
-                user if user.is_empty() => field(item, "address"),
+            let who = match field_or_empty(item, "user") {
+                user if user.is_empty() => field_or_empty(item, "address"),
                 user => user,
             };
             [
                 format_date_time(at_ms),
                 who,
-                field(item, "action"),
-                field(item, "target"),
+                field_or_empty(item, "action"),
+                field_or_empty(item, "target"),
             ]
         })
         .collect();

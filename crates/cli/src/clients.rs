@@ -34,7 +34,7 @@ pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> Comman
 }
 
 fn busiest_clients(found: &Value) -> Output {
-    let rows: Vec<_> = rows(found, "clients")
+    let rows: Vec<_> = array_field(found, "clients")
         .map(|row| {
             let per_second = row.get("perSecond").and_then(Value::as_f64).unwrap_or_default();
             let cost = row.get("costPerSecond").and_then(Value::as_f64);
@@ -66,7 +66,7 @@ fn busiest_clients(found: &Value) -> Output {
 }
 
 fn rejected_clients(found: &Value) -> Output {
-    let rows: Vec<_> = rows(found, "requests")
+    let rows: Vec<_> = array_field(found, "requests")
         .map(|row| {
             let number = |name| row.get(name).and_then(Value::as_i64).unwrap_or_default();
             let is_refused = row.get("refused").and_then(Value::as_bool).unwrap_or_default();
@@ -97,7 +97,7 @@ fn rejected_clients(found: &Value) -> Output {
     Output::table(false, &(), head, &rows)
 }
 
-fn rows<'a>(found: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
+fn array_field<'a>(found: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
     found.get(name).and_then(Value::as_array).into_iter().flatten()
 }
 

@@ -31,7 +31,7 @@ pub enum ClusterOutcome {
 pub enum Failure {
     /// Nothing was changed.
     #[error("{0}")]
-    NotDone(String),
+    Failed(String),
     /// It is unknown whether the change was applied. Retrying the command is safe.
     #[error("{0}")]
     Unknown(String),
@@ -39,13 +39,13 @@ pub enum Failure {
 
 /// Runs `rnacos cluster …`.
 pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> CommandResult {
-    let answer = execute(command, settings).await;
-    let exit = outcome_exit_code(&answer);
-    let text = match answer {
-        answer if command.json => to_json(&answer) + "\n",
+    let response = execute(command, settings).await;
+    let exit = outcome_exit_code(&response);
+    let text = match response {
+        response if command.json => to_json(&response) + "\n",
         Ok(ClusterOutcome::View(view)) => view.to_string(),
         Ok(ClusterOutcome::Done(sentence)) => sentence + "\n",
-        Err(Failure::NotDone(sentence)) => return Err(crate::Failure::NotDone(sentence)),
+        Err(Failure::Failed(sentence)) => return Err(crate::Failure::Failed(sentence)),
         Err(Failure::Unknown(sentence)) => return Err(crate::Failure::Unknown(sentence)),
     };
     Ok(Output {
@@ -85,27 +85,27 @@ fn create_admin_client(command: &ClusterCommand, settings: &Cluster) -> ClusterA
 }
 
 /// Returns the exit code for a result.
-pub fn outcome_exit_code(answer: &Result<ClusterOutcome, Failure>) -> Exit {
-    match answer {
+pub fn outcome_exit_code(response: &Result<ClusterOutcome, Failure>) -> Exit {
+    match response {
         Ok(ClusterOutcome::View(view)) if !view.is_healthy() => Exit::NeedsAttention,
-        Ok(_) => Exit::Done,
-        Err(Failure::NotDone(_)) => Exit::NotDone,
+        Ok(_) => Exit::Success,
+        Err(Failure::Failed(_)) => Exit::Failed,
         Err(Failure::Unknown(_)) => Exit::Unknown,
     }
 }
 
 /// The result as JSON: `{"outcome": "done" | "not-done" | "unknown", "message": …}`, or the whole [`ClusterView`].
-fn to_json(answer: &Result<ClusterOutcome, Failure>) -> String {
+fn to_json(response: &Result<ClusterOutcome, Failure>) -> String {
     #[derive(Serialize)]
     struct OutcomeJson<'a> {
         outcome: &'a str,
         message: &'a str,
     }
     let outcome = |outcome, message| serde_json::to_string(&OutcomeJson { outcome, message });
-    match answer {
+    match response {
         Ok(ClusterOutcome::View(view)) => serde_json::to_string(view),
         Ok(ClusterOutcome::Done(sentence)) => outcome("done", sentence),
-        Err(Failure::NotDone(sentence)) => outcome("not-done", sentence),
+        Err(Failure::Failed(sentence)) => outcome("not-done", sentence),
         Err(Failure::Unknown(sentence)) => outcome("unknown", sentence),
     }
     // Cannot fail, since all keys are strings.

@@ -20,7 +20,7 @@ use self::text_file::read_text;
 use self::write::{ChangeOptions, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, adapt_content_to_target};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
-use crate::arguments::server::Server;
+use crate::arguments::server::ConnectionArgs;
 use crate::hints::missing_config_message;
 use crate::output::{format_table, warn};
 use crate::watch;
@@ -32,12 +32,12 @@ use engine::terminal::print_error;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let namespaces = command.namespaces();
-    let open = async |server: &Server| {
+    let open = async |server: &ConnectionArgs| {
         Context::open(server, settings)?
             .check_namespaces(&namespaces)
             .await
     };
-    let read = async |server: &Server| {
+    let read = async |server: &ConnectionArgs| {
         Context::read_only(server, settings)?
             .check_namespaces(&namespaces)
             .await
@@ -96,7 +96,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             edit(
                 open(server).await?,
                 name,
-                ChangeOptions::new(&text(message), &route.route()),
+                ChangeOptions::new(&text(message), &route.release_mode()),
             )
             .await
         }
@@ -107,7 +107,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             server,
         } => diff(read(server).await?, name, file.as_deref(), &text(with)).await,
         ConfigCommand::Watch { name, count, server } => {
-            watch::config(read(server).await?, key(name), *count).await
+            watch::watch_config(read(server).await?, config_key(name), *count).await
         }
         ConfigCommand::Rm {
             name,
@@ -118,7 +118,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             remove(
                 open(server).await?,
                 name,
-                ChangeOptions::new(&text(message), &route.route()),
+                ChangeOptions::new(&text(message), &route.release_mode()),
             )
             .await
         }
@@ -161,7 +161,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 open(server).await?,
                 name,
                 *version,
-                ChangeOptions::new(&message, &route.route()),
+                ChangeOptions::new(&message, &route.release_mode()),
             )
             .await
         }
@@ -178,7 +178,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             approval,
             options,
         } => {
-            let route = approval.route(options.dry_run);
+            let route = approval.release_mode(options.dry_run);
             directory::push(open(&options.server).await?, dir, &text(message), &route, options).await
         }
     }
@@ -190,10 +190,10 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let ai = Promotion::plan(&mut context, from, &command.to, pattern).await?;
     if listed.is_empty() && !ai.has_matches() {
         if !namespace_exists(&mut context, from).await? {
-            return Err(Failure::NotDone(format!("namespace {from} not found")));
+            return Err(Failure::Failed(format!("namespace {from} not found")));
         }
         if !pattern.is_empty() {
-            return Err(Failure::NotDone(format!(
+            return Err(Failure::Failed(format!(
                 "no config in namespace {from} matches {pattern}"
             )));
         }
@@ -217,11 +217,11 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let how = PlanOptions {
         message: &message,
         prune: None,
-        route: &command.route.route(),
+        release_options: &command.route.release_mode(),
         yes: command.yes,
     };
-    ai.check(&mut context, &message, how.route).await?;
-    let has_more = !ai.is_empty() && !how.route.is_dry_run;
+    ai.validate_with_server(&mut context, &message, how.release_options).await?;
+    let has_more = !ai.is_empty() && !how.release_options.is_dry_run;
     if has_more {
         context.confirm_changes(&ai.describe(), how.yes)?;
     }
@@ -236,7 +236,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         }
         let route = client::ReleaseOptions {
             part_of: output.release,
-            ..how.route.clone()
+            ..how.release_options.clone()
         };
         ai.execute(&mut second, &message, &route)
             .await?
@@ -285,20 +285,20 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
     ))
 }
 
-pub(super) fn key(name: &ConfigName) -> client::Key<'_> {
+pub(super) fn config_key(name: &ConfigName) -> client::Key<'_> {
     (&name.place.namespace, &name.place.group, &name.data_id)
 }
 
 pub(super) fn full_name(name: &ConfigName) -> String {
-    let (namespace, group, data_id) = key(name);
+    let (namespace, group, data_id) = config_key(name);
     format!("{namespace}/{group}/{data_id}")
 }
 
 async fn get_existing_config(context: &mut Context, name: &ConfigName) -> Result<Config, Failure> {
-    match context.client.config(key(name)).await? {
+    match context.client.config(config_key(name)).await? {
         Some(config) => Ok(config),
-        None => Err(Failure::NotDone(
-            missing_config_message(&mut context.client, key(name)).await,
+        None => Err(Failure::Failed(
+            missing_config_message(&mut context.client, config_key(name)).await,
         )),
     }
 }
@@ -353,19 +353,19 @@ async fn history(
     must_exist: bool,
 ) -> CommandResult {
     if let Some(version) = version {
-        let (content, _) = context.client.version(key(name), version).await?;
+        let (content, _) = context.client.version(config_key(name), version).await?;
         return Ok(match context.json {
             true => Output::json(&serde_json::json!({"version": version.to_string(), "content": content})),
             false => Output::text(content),
         });
     }
-    let versions = context.client.history(key(name)).await?;
-    if versions.is_empty() && context.client.config(key(name)).await?.is_none() {
-        let why = missing_config_message(&mut context.client, key(name)).await;
+    let versions = context.client.history(config_key(name)).await?;
+    if versions.is_empty() && context.client.config(config_key(name)).await?.is_none() {
+        let reason = missing_config_message(&mut context.client, config_key(name)).await;
         if must_exist {
-            return Err(Failure::NotDone(why));
+            return Err(Failure::Failed(reason));
         }
-        warn(why);
+        warn(reason);
     }
     let rows: Vec<_> = versions
         .iter()

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::arguments::server::Server;
-use crate::confirm::{Confirmer, confirm};
+use crate::arguments::server::ConnectionArgs;
+use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::warn;
 use crate::selection::connect_address;
 use crate::{Failure, profile, users};
@@ -27,17 +27,17 @@ pub(crate) struct Context {
 impl Context {
     /// Creates the context for a command that may write. Its reads are never stale, so it cannot wrongly conclude that
     /// there is nothing to do.
-    pub(crate) fn open(server: &Server, settings: &Settings) -> Result<Context, Failure> {
+    pub(crate) fn open(server: &ConnectionArgs, settings: &Settings) -> Result<Context, Failure> {
         Context::with_read_consistency(server, settings, ReadConsistency::Linearizable)
     }
 
     /// Creates the context for a read-only command. It also works without a leader, with a warning.
-    pub(crate) fn read_only(server: &Server, settings: &Settings) -> Result<Context, Failure> {
+    pub(crate) fn read_only(server: &ConnectionArgs, settings: &Settings) -> Result<Context, Failure> {
         Context::with_read_consistency(server, settings, ReadConsistency::PreferLinearizable)
     }
 
     fn with_read_consistency(
-        server: &Server,
+        server: &ConnectionArgs,
         settings: &Settings,
         reads: ReadConsistency,
     ) -> Result<Context, Failure> {
@@ -48,7 +48,7 @@ impl Context {
             .as_deref()
             .map(|name| profile::read_checked(name, has_url_flag))
             .transpose()
-            .map_err(Failure::NotDone)?
+            .map_err(Failure::Failed)?
             .unwrap_or_default();
         let login = resolve_credentials(server, &known)?;
         let url = flag_or_profile(&server.url, known.get("RNACOS_URL"));
@@ -61,7 +61,7 @@ impl Context {
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
             Credentials::None if url.is_none() => {
-                Credentials::Machine(settings.storage.dir.clone(), users::local_admin_token)
+                Credentials::LocalCli(settings.storage.dir.clone(), users::local_admin_token)
             }
             login => login,
         };
@@ -78,7 +78,7 @@ impl Context {
             given.or_else(|| known.get(name).map(Into::into))
         };
         let files = TlsFiles {
-            authorities: file(&server.ca_file, "RNACOS_CA_FILE"),
+            ca_file: file(&server.ca_file, "RNACOS_CA_FILE"),
             certificate: file(&server.cert_file, "RNACOS_CERT_FILE"),
             key: file(&server.key_file, "RNACOS_KEY_FILE"),
         };
@@ -107,7 +107,7 @@ impl Context {
         if !self.is_protected {
             return Ok(());
         }
-        confirm(shown, Confirmer::Terminal)
+        confirm(shown, ConfirmationSource::Terminal)
     }
 
     /// Shows changes and asks for confirmation, unless `yes` is set and the server is not marked as protected.
@@ -115,7 +115,7 @@ impl Context {
         if yes && !self.is_protected {
             return Ok(());
         }
-        confirm(shown, Confirmer::Terminal)
+        confirm(shown, ConfirmationSource::Terminal)
     }
 }
 
@@ -126,7 +126,7 @@ fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Optio
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
 }
 
-fn resolve_credentials(server: &Server, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
+fn resolve_credentials(server: &ConnectionArgs, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (
@@ -143,7 +143,7 @@ fn resolve_credentials(server: &Server, profile: &BTreeMap<String, String>) -> R
                 std::iter::once(password).chain(quoted).collect(),
             ))
         }
-        (None, Some(user), None) => Err(Failure::NotDone(format!(
+        (None, Some(user), None) => Err(Failure::Failed(format!(
             "no password for user {user}; set RNACOS_PASSWORD"
         ))),
         (None, None, _) => Ok(Credentials::None),

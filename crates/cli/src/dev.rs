@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use crate::arguments::HealthCommand;
 use crate::arguments::dev::DevCommand;
-use crate::arguments::server::Server;
+use crate::arguments::server::ConnectionArgs;
 use crate::selection::ServerSelection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
@@ -95,17 +95,17 @@ pub struct DevServer {
     flags: Flags,
     /// The temporary data directory, created with a random name. It is the only directory that `rnacos dev`
     /// deletes.
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl DevServer {
     pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<DevServer, String> {
-        let folder = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
-        let folder = folder.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
+        let dir = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
+        let dir = dir.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
         Ok(DevServer {
             command,
             flags,
-            folder,
+            dir,
         })
     }
 
@@ -127,15 +127,15 @@ impl DevServer {
                 Ok(server) => return Ok((server, settings)),
                 Err(error) => error,
             };
-            let why = with_causes(error.as_ref());
+            let reason = with_causes(error.as_ref());
             match (is_port_unavailable(error.as_ref()), self.command.free_ports) {
                 (true, true) if attempts < PORT_ATTEMPTS_MAX => {}
                 (true, false) => {
                     return Err(format!(
-                        "{why}. `rnacos dev` ignores environment variables; use --http-port or --free-ports"
+                        "{reason}. `rnacos dev` ignores environment variables; use --http-port or --free-ports"
                     ));
                 }
-                _ => return Err(why),
+                _ => return Err(reason),
             }
         }
     }
@@ -151,7 +151,7 @@ impl DevServer {
             given.push(("RNACOS_HTTP_PORT", &port));
         }
         let mut settings = Settings::with(&given).map_err(|errors| errors.to_string())?;
-        settings.storage.dir = self.folder.path().join("data");
+        settings.storage.dir = self.dir.path().join("data");
         Ok(settings)
     }
 
@@ -182,12 +182,12 @@ impl DevServer {
         let ready = HealthCommand {
             ready: false,
             wait: READY_TIMEOUT_S,
-            server: Server::default(),
+            server: ConnectionArgs::default(),
         };
         health::run(&ready, settings, &ServerSelection::default()).await?;
         for load in &self.command.load {
             let context = Context::open(&ready.server, settings)?;
-            config::load(context, &load.folder, &load.namespace).await?;
+            config::load(context, &load.dir, &load.namespace).await?;
         }
         Ok(())
     }
@@ -212,7 +212,7 @@ impl DevServer {
     /// # Errors
     /// The directory could not be deleted.
     pub fn delete_data_dir(self) -> Result<(), String> {
-        let (dir, until) = (self.folder.keep(), clock::now() + DELETE_TIMEOUT);
+        let (dir, until) = (self.dir.keep(), clock::now() + DELETE_TIMEOUT);
         loop {
             match std::fs::remove_dir_all(&dir) {
                 Ok(()) => return Ok(()),

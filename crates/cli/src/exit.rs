@@ -10,11 +10,11 @@ use engine::terminal::print_error;
 pub enum Exit {
     /// The command succeeded.
     #[default]
-    Done = 0,
+    Success = 0,
     /// The command failed, or its result is negative.
-    NotDone = 1,
+    Failed = 1,
     /// The command line is invalid.
-    WrongArguments = 2,
+    InvalidArguments = 2,
     /// It is unknown whether the command took effect or still will.
     Unknown = 3,
     /// The cluster has a problem.
@@ -22,12 +22,12 @@ pub enum Exit {
 }
 
 const EXIT_CODE_DESCRIPTIONS: &[(Exit, &str)] = &[
-    (Exit::Done, "success"),
+    (Exit::Success, "success"),
     (
-        Exit::NotDone,
+        Exit::Failed,
         "failure or negative result (for example, `config diff` found differences); the message says what to do",
     ),
-    (Exit::WrongArguments, "invalid arguments"),
+    (Exit::InvalidArguments, "invalid arguments"),
     (
         Exit::Unknown,
         "`cluster`: outcome unknown, and it is safe to run the command again; `user`, `role`, `permission`: the node \
@@ -56,7 +56,7 @@ impl From<Exit> for ExitCode {
 
 /// Prints an error message and returns the failure exit code.
 pub fn report_failure(reason: impl Display) -> ExitCode {
-    fail(Exit::NotDone, reason)
+    fail(Exit::Failed, reason)
 }
 
 /// Like [`report_failure`], but with the given exit code.

@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::target::Target;
-use crate::arguments::import::{ExportCommand, MigrationOptions, Policy, Remote};
+use crate::arguments::import::{ExportCommand, MigrationOptions, ConflictPolicyArg, RemoteRegistryArgs};
 use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
@@ -29,7 +29,7 @@ use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
 use migration::item::{Item, SkippedItem, SourceEvent};
-use migration::live_server::{self, Kind};
+use migration::live_server::{self, SourceProduct};
 use migration::report::{Outcome, Report};
 use migration::skipped;
 
@@ -70,13 +70,13 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             Ok(Output::success(server.json, sentence))
         }
         ExportCommand::Nacos { remote, prune, how } => {
-            export_to_registry(&remote, &how, Kind::Nacos, prune, settings).await
+            export_to_registry(&remote, &how, SourceProduct::Nacos, prune, settings).await
         }
         ExportCommand::RNacos { remote, how } if !is_address(&remote.at) => {
             transfer::export_to_file(Path::new(&remote.at), &how, settings).await
         }
         ExportCommand::RNacos { remote, how } => {
-            export_to_registry(&remote, &how, Kind::RNacos, false, settings).await
+            export_to_registry(&remote, &how, SourceProduct::RNacos, false, settings).await
         }
     }
 }
@@ -129,9 +129,9 @@ async fn items_excluded_from_zip(client: &mut Client, namespace: &str) -> Result
 }
 
 async fn export_to_registry(
-    remote: &Remote,
+    remote: &RemoteRegistryArgs,
     how: &MigrationOptions,
-    kind: Kind,
+    kind: SourceProduct,
     prunes: bool,
     settings: &Settings,
 ) -> CommandResult {
@@ -144,14 +144,14 @@ async fn export_to_registry(
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
-    if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
+    if !base.exists() && !how.ignore_base && how.policy == ConflictPolicyArg::Overwrite {
         print_error(
             "warning: no earlier import or sync with the remote registry is recorded (no sync base), so all remote \
              items that differ are overwritten, even if they are newer",
         );
     }
     let mut target = Target::open(client, context.client.clone(), kind, base).await?;
-    if how.policy == Policy::Abort {
+    if how.policy == ConflictPolicyArg::Abort {
         let planned = copy_items(&mut context.client, &mut target, how, prunes, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
@@ -188,7 +188,7 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
 
 /// Reads all items from the rnacos server and writes them to the target registry.
 async fn copy_items(
-    own: &mut Client,
+    source_client: &mut Client,
     target: &mut Target,
     how: &MigrationOptions,
     prunes: bool,
@@ -197,7 +197,7 @@ async fn copy_items(
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let wanted = ImportFilter::new([], how.without_users);
     let reading = async {
-        let read = live_server::read(own, Kind::Nacos, &wanted, &sender).await;
+        let read = live_server::read(source_client, SourceProduct::Nacos, &wanted, &sender).await;
         drop(sender);
         ignore_closed_channel(read)
     };
@@ -213,10 +213,10 @@ async fn copy_items(
             target.base.update(about.clone(), Some(*md5));
         }
     }
-    if report.broken_off.is_none() {
+    if report.abort_reason.is_none() {
         let search = RemoteOnlyScan {
-            own,
-            other: &mut target.client,
+            source_client,
+            target_client: &mut target.client,
             base: &mut target.base,
             kind: target.kind,
             prunes,
@@ -238,14 +238,14 @@ async fn write_items(
     let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {
-            SourceEvent::Left(left) => report.add_skipped(left),
+            SourceEvent::Skipped(left) => report.add_skipped(left),
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
                 ours.add(&item);
-                if let Some(why) = target.unsupported_reason(&item) {
+                if let Some(reason) = target.unsupported_reason(&item) {
                     report.add_skipped(SkippedItem {
                         what: item.label(),
-                        why: why.to_owned(),
+                        why: reason.to_owned(),
                         is_failure: false,
                     });
                     continue;
@@ -255,7 +255,7 @@ async fn write_items(
                     report.md5s.insert(it.name.clone(), md5);
                 }
                 let outcome = target
-                    .put(&item, how.policy == Policy::Overwrite, dry_run)
+                    .put(&item, how.policy == ConflictPolicyArg::Overwrite, dry_run)
                     .await?;
                 if let Some(outcome) = outcome {
                     report.add(item.label(), outcome);

@@ -5,7 +5,7 @@ mod preview;
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::arguments::follow::{FollowCommand, Remote};
+use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::address_to_store;
@@ -92,8 +92,8 @@ async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
     Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
 }
 
-async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
-    let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
+async fn start_sync(context: &mut Context, remote: &RemoteRegistryArgs, more: &[(&str, &str)]) -> CommandResult {
+    let registry = address_to_store(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
@@ -135,7 +135,7 @@ async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)
     // The plan is printed before the first write, so that the user has it even if the command fails.
     match context.json {
         true => print_error(listed.trim_end()),
-        false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
+        false => drop(print(&listed).map_err(|error| Failure::Failed(error.to_string()))?),
     }
     context.confirm_write(&format!("start sync with {registry}"))?;
     context
@@ -217,7 +217,7 @@ fn status_text(status: &Value) -> String {
         let namespaces: Vec<_> = namespaces.map(sanitize_line).collect();
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
         lines.push(("instances copied from remote", number("/copiesHere").to_string()));
-        lines.extend(problems(status));
+        lines.extend(sync_problems(status));
         lines.extend(problem_items(status));
         return render_lines(&lines);
     }
@@ -239,7 +239,7 @@ fn status_text(status: &Value) -> String {
             ),
         ),
     ]);
-    lines.extend(problems(status));
+    lines.extend(sync_problems(status));
     lines.extend(problem_items(status));
     render_lines(&lines)
 }
@@ -250,7 +250,7 @@ fn render_lines(lines: &[(&str, String)]) -> String {
 }
 
 /// Returns the problems in the status that need attention.
-fn problems(status: &Value) -> Vec<(&'static str, String)> {
+fn sync_problems(status: &Value) -> Vec<(&'static str, String)> {
     let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
     let mut lines = Vec::new();
     let waiting = number("/configRemovals/waiting") + number("/instanceRemovals/waiting");
@@ -279,10 +279,10 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
         ));
     }
     if status.get("isRestored").and_then(Value::as_bool) == Some(true) {
-        let why = "the remote site is now a different cluster, probably restored from a backup. This site may have the \
+        let reason = "the remote site is now a different cluster, probably restored from a backup. This site may have the \
              only copy of newer data; save it with `rnacos export`. `rnacos follow resume` then overwrites it with \
              the remote data";
-        lines.push(("paused because", why.to_owned()));
+        lines.push(("paused because", reason.to_owned()));
     }
     let other = field_to_string(status, "displacedBy");
     if !other.is_empty() {

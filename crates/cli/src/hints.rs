@@ -30,11 +30,11 @@ pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(),
         Err(_) => return Ok(()),
     };
     let all: Vec<_> = all.iter().map(|it| (it.id.as_str(), it.name.as_str())).collect();
-    let Some(unknown) = UnknownNamespace::find(id, &all) else {
+    let Some(unknown) = UnknownNamespace::detect(id, &all) else {
         return Ok(());
     };
     if unknown.is_display_name && !has_data(client, id).await {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "{unknown}, or add --force-namespace to use {id} as an ID"
         )));
     }

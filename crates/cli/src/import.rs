@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::output;
 use self::sources::ImportOrigin;
-use crate::arguments::import::{ImportCommand, MigrationOptions, Policy};
+use crate::arguments::import::{ImportCommand, MigrationOptions, ConflictPolicyArg};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
@@ -34,13 +34,13 @@ const READ_AHEAD_ITEMS: usize = 64;
 const REQUEST_ATTEMPTS_MAX: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
-    let (origin, how, wanted) = source_and_options(command)?;
+    let (origin, how, filter) = source_and_options(command)?;
     let mut context = Context::open(&how.server, settings)?;
     if let ImportOrigin::Zip { namespace, .. } = &origin {
         context = context.check_namespaces(&[namespace]).await?;
     }
     if !context.forces_namespace {
-        origin.check_namespaces(&wanted).await?;
+        origin.check_namespaces(&filter).await?;
     }
     if !how.dry_run {
         context.confirm_write(&format!("import {origin}"))?;
@@ -57,10 +57,10 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         },
         ignores_base: how.ignore_base,
         stores_base: true,
-        wanted,
-        met: Vec::new(),
+        filter,
+        satisfied_topics: Vec::new(),
     };
-    if how.policy == Policy::Abort {
+    if how.policy == ConflictPolicyArg::Abort {
         let planned = import.run_pass(&origin, &how, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
@@ -71,7 +71,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         true => import.run_pass(&origin, &how, how.dry_run).await?,
         false => import.run_pass_with_sync_base(&origin, &how).await?,
     };
-    let is_whole = matches!(origin, ImportOrigin::Running(..)) && report.broken_off.is_none();
+    let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
     if is_whole || !how.dry_run {
         let here = config_md5s(&mut import.client, &report).await?;
         if !how.dry_run {
@@ -128,9 +128,9 @@ struct Import {
     ignores_base: bool,
     /// Whether the server has recorded the sync base.
     stores_base: bool,
-    wanted: ImportFilter,
+    filter: ImportFilter,
     /// Topics of import notices that do not apply, because the server's settings already satisfy them.
-    met: Vec<Topic>,
+    satisfied_topics: Vec<Topic>,
 }
 
 #[derive(Deserialize)]
@@ -158,7 +158,7 @@ impl Import {
             .iter()
             .map(ToString::to_string)
             .collect();
-        if report.broken_off.is_none() && !aliases.is_empty() {
+        if report.abort_reason.is_none() && !aliases.is_empty() {
             let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
             self.client
                 .request_extension(http::Method::PUT, sync_base::SYNC_BASE_ROUTE, &params)
@@ -182,7 +182,7 @@ impl Import {
         dry_run: bool,
     ) -> Result<Report, Failure> {
         let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
-        let wanted = self.wanted.clone();
+        let wanted = self.filter.clone();
         let taking = self.import_items(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
         // If the server rejects the import, the source only sees a closed channel, so the server's error is checked
@@ -197,14 +197,14 @@ impl Import {
     async fn import_items(
         &mut self,
         mut found: Receiver<SourceEvent>,
-        policy: Policy,
+        policy: ConflictPolicyArg,
         dry_run: bool,
     ) -> Result<Report, Failure> {
         let progress = Progress::new(None, Unit::Items);
-        let mut intake = ImportBatcher::new(self.wanted.clone(), Report::default());
+        let mut intake = ImportBatcher::new(self.filter.clone(), Report::default());
         let policy = match policy {
-            Policy::Overwrite => "OVERWRITE",
-            Policy::Abort | Policy::Skip => "SKIP",
+            ConflictPolicyArg::Overwrite => "OVERWRITE",
+            ConflictPolicyArg::Abort | ConflictPolicyArg::Skip => "SKIP",
         };
         let how = [
             ("policy", policy),
@@ -236,7 +236,7 @@ impl Import {
         for (shown, results) in written? {
             intake.record_results(shown, results);
         }
-        intake.report.notices.remove(&self.met);
+        intake.report.notices.remove(&self.satisfied_topics);
         Ok(intake.report)
     }
 
@@ -259,29 +259,29 @@ impl Import {
         how: &[(&str, &str)],
     ) -> Result<(Vec<String>, Vec<ItemImportResult>), Failure> {
         let (items, shown) = batch.into_parts();
-        let json = serde_json::to_vec(&items).map_err(|error| Failure::NotDone(error.to_string()))?;
+        let json = serde_json::to_vec(&items).map_err(|error| Failure::Failed(error.to_string()))?;
         let params = [
             how,
             &[("message", self.message.as_str()), ("source", &self.source)],
         ]
         .concat();
         let mut attempt = 1;
-        let answer = loop {
+        let response = loop {
             match self
                 .client
                 .post_extension_json(IMPORT_API_PATH, &params, json.clone())
                 .await
             {
-                Ok(answer) => break answer,
+                Ok(response) => break response,
                 // Servers before 0.4 do not support prompts and skills, which are therefore sent in separate
                 // batches.
-                Err(ClientError::Refused(why))
+                Err(ClientError::Refused(reason))
                     if attempt == REQUEST_ATTEMPTS_MAX
                         && matches!(items.first(), Some(Item::Resource(_))) =>
                 {
                     return Ok((
                         shown,
-                        vec![ItemImportResult::new(Outcome::Refused, why); items.len()],
+                        vec![ItemImportResult::new(Outcome::Refused, reason); items.len()],
                     ));
                 }
                 // Retrying is safe: items that were already written are now reported as equal.
@@ -292,14 +292,14 @@ impl Import {
             }
             attempt += 1;
         };
-        let answer: ImportBatchResponse = serde_json::from_value(answer)
-            .map_err(|error| Failure::NotDone(format!("failed to parse the response: {error}")))?;
-        self.stores_base = answer.stores_base;
-        let met = answer.met.into_iter();
-        self.met = met
+        let response: ImportBatchResponse = serde_json::from_value(response)
+            .map_err(|error| Failure::Failed(format!("failed to parse the response: {error}")))?;
+        self.stores_base = response.stores_base;
+        let met = response.met.into_iter();
+        self.satisfied_topics = met
             .filter_map(|topic| serde_json::from_value(topic).ok())
             .collect();
-        Ok((shown, answer.results))
+        Ok((shown, response.results))
     }
 }
 
@@ -311,7 +311,7 @@ pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Re
     match read {
         Err(error) if report.is_empty() => Err(error),
         read => {
-            report.broken_off = read.err().map(|error| error.to_string());
+            report.abort_reason = read.err().map(|error| error.to_string());
             Ok(report)
         }
     }
@@ -339,6 +339,6 @@ pub(crate) fn ignore_closed_channel(read: Result<(), SourceError>) -> Result<(),
     match read {
         Ok(()) | Err(SourceError::Stopped) => Ok(()),
         Err(SourceError::Client(error)) => Err(error.into()),
-        Err(error) => Err(Failure::NotDone(error.to_string())),
+        Err(error) => Err(Failure::Failed(error.to_string())),
     }
 }

@@ -39,7 +39,7 @@ pub struct Invocation {
 /// # Errors
 /// The command line or the settings are invalid.
 pub fn from_process() -> Result<Invocation, Refusal> {
-    arguments::from_process().map(invocation)
+    arguments::from_process().map(to_invocation)
 }
 
 /// Reads the settings from the given arguments (the first one is the name of the program), environment and files.
@@ -54,11 +54,11 @@ pub fn read<A>(
 where
     A: Into<OsString> + Clone,
 {
-    arguments::read(arguments, environment, read_file).map(invocation)
+    arguments::read(arguments, environment, read_file).map(to_invocation)
 }
 
-fn invocation(parsed: arguments::Parsed) -> Invocation {
-    let settings::Loaded {
+fn to_invocation(parsed: arguments::ParsedCommandLine) -> Invocation {
+    let settings::LoadedSettings {
         settings,
         warnings,
         printed,

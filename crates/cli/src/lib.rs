@@ -53,39 +53,39 @@ use self::output::Output;
 use self::selection::ServerSelection;
 use client::ClientError;
 use engine::backup::BackupError;
-use engine::settings::{Loaded, Settings};
+use engine::settings::{LoadedSettings, Settings};
 use engine::terminal::{print, print_error};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]
 pub enum StartupAction {
     /// Run the server.
-    Server(Box<Loaded>),
+    Server(Box<LoadedSettings>),
     /// Run a temporary server. The settings include neither its data directory nor free ports; [`DevServer`]
     /// adds them.
-    Dev(Box<Loaded>, DevServer),
+    Dev(Box<LoadedSettings>, DevServer),
     /// Exit with this code.
-    End(ExitCode),
+    Exit(ExitCode),
 }
 
 /// Parses the command line of this process and runs the command.
 pub fn start() -> StartupAction {
     let invocation = match arguments::from_process() {
         Ok(invocation) => invocation,
-        Err(refusal) => return StartupAction::End(report_invalid_arguments(refusal)),
+        Err(rejection) => return StartupAction::Exit(report_invalid_arguments(rejection)),
     };
     let loaded = invocation.loaded;
     match invocation.action {
         Action::Serve => StartupAction::Server(Box::new(loaded)),
         Action::Dev(command, flags) => match DevServer::new(command, flags) {
             Ok(dev) => StartupAction::Dev(Box::new(loaded), dev),
-            Err(reason) => StartupAction::End(report_failure(reason)),
+            Err(reason) => StartupAction::Exit(report_failure(reason)),
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            StartupAction::End(print_result(printed, Exit::NotDone, false))
+            StartupAction::Exit(print_result(printed, Exit::Failed, false))
         }
-        Action::Run(command) => StartupAction::End(run(
+        Action::Run(command) => StartupAction::Exit(run(
             command,
             loaded.settings,
             &invocation.selection,
@@ -94,14 +94,14 @@ pub fn start() -> StartupAction {
     }
 }
 
-fn report_invalid_arguments(refusal: Refusal) -> ExitCode {
-    match refusal {
+fn report_invalid_arguments(rejection: Refusal) -> ExitCode {
+    match rejection {
         Refusal::CommandLine(error) => {
             let is_help = !error.use_stderr();
             // A reader that closes the pipe early, as `head` does, is not a failure, and other write errors cannot be
             // reported.
             drop(error.print());
-            if is_help { Exit::Done } else { Exit::WrongArguments }.into()
+            if is_help { Exit::Success } else { Exit::InvalidArguments }.into()
         }
         Refusal::Mistakes(errors) => report_failure(errors),
     }
@@ -115,7 +115,7 @@ enum Failure {
     #[error(transparent)]
     Backup(#[from] BackupError),
     #[error("{0}")]
-    NotDone(String),
+    Failed(String),
     /// It is unknown whether the command took effect or still will.
     #[error("{0}")]
     Unknown(String),
@@ -124,7 +124,7 @@ enum Failure {
 impl Failure {
     fn file(path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
         let path = path.display().to_string();
-        move |error| Failure::NotDone(format!("{path}: {error}"))
+        move |error| Failure::Failed(format!("{path}: {error}"))
     }
 }
 
@@ -138,7 +138,7 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
     // If the output of a cluster change is lost, the command can safely be retried.
     let without_output = match command {
         Command::Cluster(_) => Exit::Unknown,
-        _ => Exit::NotDone,
+        _ => Exit::Failed,
     };
     // Standard output carries the data itself, so a JSON error must not be appended to partial data.
     let is_streamed = match &command {
@@ -232,7 +232,7 @@ fn print_result(result: CommandResult, without_output: Exit, json: bool) -> Exit
         exit: if matches!(failure, Failure::Unknown(_)) {
             Exit::Unknown
         } else {
-            Exit::NotDone
+            Exit::Failed
         },
         note: Some(format!("rnacos: {failure}")),
         ..match json {

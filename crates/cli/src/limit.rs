@@ -86,12 +86,12 @@ async fn add(mut context: Context, limit: &NewLimit) -> CommandResult {
     let given = fields
         .iter()
         .filter_map(|(name, value)| Some((*name, value.as_deref()?)));
-    let made = context
+    let created = context
         .client
         .request_extension(Method::POST, LIMITS_API_PATH, &given.collect::<Vec<_>>())
         .await?;
     Ok(match context.json {
-        true => Output::json(&made),
-        false => Output::text(format!("added limit {}\n", made["number"])),
+        true => Output::json(&created),
+        false => Output::text(format!("added limit {}\n", created["number"])),
     })
 }

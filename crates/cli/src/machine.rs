@@ -13,7 +13,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
         MachineCommand::Get { address, server } => {
             let mut context = Context::read_only(server, settings)?;
             let found = context.client.instances_at_address(address).await?;
-            let rows: Vec<_> = found.iter().map(row).collect();
+            let rows: Vec<_> = found.iter().map(instance_row).collect();
             let head = ["SERVICE", "ADDRESS", "STATE", "OTHERS"];
             let note = found
                 .is_empty()
@@ -49,7 +49,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
     }
 }
 
-fn row(it: &ServiceInstance) -> [String; 4] {
+fn instance_row(it: &ServiceInstance) -> [String; 4] {
     let state = match (it.is_enabled, it.is_healthy) {
         (false, _) => "offline",
         (true, false) => "unhealthy",
@@ -67,9 +67,9 @@ async fn set_instances_enabled(
     time: Option<Duration>,
 ) -> CommandResult {
     if found.is_empty() {
-        let why = format!("no instances found at {address}");
-        return Ok(Output::success(context.json, &why)
-            .with_stderr_message(Some(format!("rnacos: {why}")))
+        let reason = format!("no instances found at {address}");
+        return Ok(Output::success(context.json, &reason)
+            .with_stderr_message(Some(format!("rnacos: {reason}")))
             .with_failure_exit_code(true));
     }
     // With a new duration, instances that are already offline are included, to update their end time.

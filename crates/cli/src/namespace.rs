@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::advice::replace_propose_hint;
 use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
-use crate::output::{field, format_count, warn};
+use crate::output::{field_or_empty, format_count, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::proposal::AI_GROUPS;
 use engine::settings::Settings;
@@ -85,7 +85,7 @@ pub(crate) async fn require_namespace(context: &mut Context, id: &str) -> Result
     if namespace_exists(context, id).await.unwrap_or(true) || context.client.config_count(id).await? > 0 {
         return Ok(());
     }
-    Err(Failure::NotDone(format!(
+    Err(Failure::Failed(format!(
         "namespace {id} not found; list namespaces with `rnacos namespace ls`"
     )))
 }
@@ -94,7 +94,7 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
     let all = context.client.namespaces().await?;
     // Some servers report success when deleting a nonexistent namespace.
     let Some(there) = all.into_iter().find(|it| it.id == *id) else {
-        return Err(Failure::NotDone(format!("namespace {id} not found")));
+        return Err(Failure::Failed(format!("namespace {id} not found")));
     };
     context.confirm_write(&format!("delete namespace {id}"))?;
     let advice = format!("remove the namespace's approval rules first; list them with `rnacos namespace approvals {id}`");
@@ -169,7 +169,7 @@ async fn set_approvals(
         }
     }
     if count == 0 && rules.len() == before.len() && !rules.is_empty() {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "nothing was changed: no rule has exactly this group and Data ID; {}. Select a rule with --of-group and \
              --of-name",
             describe_rules(id, &rules)
@@ -218,14 +218,14 @@ async fn set_approvals(
 /// Creates a proposal to replace the approval rules of namespace `id`.
 async fn propose_rules(context: &mut Context, id: &str, rules: &[Value], reason: &str) -> CommandResult {
     let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
-    let made = context
+    let created = context
         .client
         .post_extension_json("/v3/console/rnacos/proposals", &[], body.to_string())
         .await?;
     let done = format!(
         "proposed new approval rules for namespace {id} (proposal {}){}",
-        made["id"],
-        format_warnings(&made)
+        created["id"],
+        format_warnings(&created)
     );
     Ok(Output::success(context.json, done))
 }
@@ -233,7 +233,7 @@ async fn propose_rules(context: &mut Context, id: &str, rules: &[Value], reason:
 /// Describes all rules of a namespace.
 fn describe_rules(id: &str, rules: &[Value]) -> String {
     let describe = |rule: &Value| {
-        let scope = match (&*field(rule, "groupName"), &*field(rule, "dataId")) {
+        let scope = match (&*field_or_empty(rule, "groupName"), &*field_or_empty(rule, "dataId")) {
             ("", "") => String::new(),
             (group, "") => format!(" for group {group}"),
             ("", data_id) => format!(" for Data ID {data_id}"),
@@ -276,8 +276,8 @@ fn rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     text + &format_warnings(meant)
 }
 
-fn format_warnings(answer: &Value) -> String {
-    let lines = string_items(&answer["warnings"]).into_iter();
+fn format_warnings(response: &Value) -> String {
+    let lines = string_items(&response["warnings"]).into_iter();
     lines.map(|warning| format!("\nwarning: {warning}")).collect()
 }
 
@@ -294,9 +294,9 @@ async fn show_syntax_check(mut context: Context, id: &str) -> CommandResult {
     }
     let patterns = rules["patterns"].as_array().into_iter().flatten();
     let mut rows: Vec<_> = patterns
-        .map(|rule| [field(rule, "dataId"), field(rule, "mode")])
+        .map(|rule| [field_or_empty(rule, "dataId"), field_or_empty(rule, "mode")])
         .collect();
-    rows.push(["*".to_owned(), field(&rules, "mode")]);
+    rows.push(["*".to_owned(), field_or_empty(&rules, "mode")]);
     Ok(Output::table(false, &rules, ["DATA ID", "SYNTAX ERRORS"], &rows))
 }
 
@@ -304,7 +304,7 @@ async fn set_syntax(mut context: Context, id: &str, mode: &str, except: &[String
     let patterns = except.iter().map(|one| {
         let (pattern, mode) = one
             .rsplit_once('=')
-            .ok_or_else(|| Failure::NotDone(format!("invalid argument {one}: expected PATTERN=MODE")))?;
+            .ok_or_else(|| Failure::Failed(format!("invalid argument {one}: expected PATTERN=MODE")))?;
         Ok(json!({"dataId": pattern, "mode": mode}))
     });
     let patterns = patterns.collect::<Result<Vec<_>, Failure>>()?;

@@ -15,7 +15,7 @@ use engine::terminal::print_error;
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     pub(crate) text: Vec<u8>,
-    /// [`Exit::NotDone`] if nothing failed but the result is negative, for example because `config diff` found
+    /// [`Exit::Failed`] if nothing failed but the result is negative, for example because `config diff` found
     /// differences.
     pub(crate) exit: Exit,
     /// ID of the release that the command created.
@@ -75,7 +75,7 @@ impl Output {
 
     /// Sets the exit code to 1 if the result is negative.
     pub(crate) fn with_failure_exit_code(self, is_no: bool) -> Output {
-        let exit = if is_no { Exit::NotDone } else { self.exit };
+        let exit = if is_no { Exit::Failed } else { self.exit };
         Output { exit, ..self }
     }
 
@@ -100,11 +100,11 @@ impl Output {
 
     /// The result of removing an object that does not exist: success with a warning, or an error if `must_exist` is
     /// set.
-    pub(crate) fn already_removed_result(json: bool, must_exist: bool, why: String) -> CommandResult {
+    pub(crate) fn already_removed_result(json: bool, must_exist: bool, reason: String) -> CommandResult {
         if must_exist {
-            return Err(Failure::NotDone(why));
+            return Err(Failure::Failed(reason));
         }
-        warn(why);
+        warn(reason);
         Ok(Output::success(json, "nothing to remove"))
     }
 }
@@ -117,7 +117,7 @@ pub(crate) fn format_count(count: impl ToString, noun: &str) -> String {
 }
 
 /// Returns a string field of a server response; empty if it is missing.
-pub(crate) fn field(value: &Value, name: &str) -> String {
+pub(crate) fn field_or_empty(value: &Value, name: &str) -> String {
     let text = value.get(name).and_then(Value::as_str);
     text.unwrap_or_default().to_owned()
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use crate::output::warn;
 use domain::model::nearest_name;
 use engine::platform::{self, HOME_VARIABLE};
-use engine::settings::{boolean, parse_env_file};
+use engine::settings::{parse_boolean, parse_env_file};
 
 /// The profile directory: `$XDG_CONFIG_HOME/rnacos`, or else `~/.config/rnacos`.
 fn profile_dir() -> Option<PathBuf> {
@@ -107,8 +107,8 @@ pub(crate) fn read_checked(name: &str, has_url: bool) -> Result<BTreeMap<String,
         _ => {}
     }
     if let Some(value) = values.get_mut("RNACOS_PROTECTED") {
-        let is_protected = boolean(value.trim())
-            .map_err(|why| format!("profile {name}: invalid RNACOS_PROTECTED={value}: {why}"))?;
+        let is_protected = parse_boolean(value.trim())
+            .map_err(|reason| format!("profile {name}: invalid RNACOS_PROTECTED={value}: {reason}"))?;
         *value = is_protected.to_string();
     }
     Ok(values)

@@ -8,7 +8,7 @@ use serde_json::json;
 use storage::{DataDir, InitStage, OpenError, Options, recover};
 
 use crate::arguments::cluster::RecoverCommand;
-use crate::confirm::{Confirmer, confirm};
+use crate::confirm::{ConfirmationSource, confirm};
 use crate::{CommandResult, Failure, Output};
 use domain::state::{LAYOUT, State};
 use engine::terminal::{print, print_error};
@@ -24,7 +24,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
         }
         false => print(text)
             .map(drop)
-            .map_err(|error| Failure::NotDone(error.to_string())),
+            .map_err(|error| Failure::Failed(error.to_string())),
     };
     let inspection = match recover::inspect(dir) {
         Err(empty @ OpenError::Empty { .. }) if command == RecoverCommand::Inspect => {
@@ -45,7 +45,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     show(&format!("{inspection}\n"))?;
     if !matches!(command, RecoverCommand::Unquarantine { .. }) && matches!(verify_startup(dir), Ok(Index(0)))
     {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "nothing was changed: {EMPTY_NODE_WARNING}"
         )));
     }
@@ -61,18 +61,18 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     if yes {
         print_error(loss);
     } else {
-        confirm(loss, Confirmer::Anyone)?;
+        confirm(loss, ConfirmationSource::TerminalOrScript)?;
     }
     show(&format!(
         "{}\n",
         repair(command, dir).map_err(open_error_to_failure)?
     ))?;
     match verify_startup(dir) {
-        Ok(Index(0)) => Err(Failure::NotDone(format!(
+        Ok(Index(0)) => Err(Failure::Failed(format!(
             "no data could be recovered: {EMPTY_NODE_WARNING}"
         ))),
         Ok(_) => Ok(Output::success(json, "recovery complete; restart the node")),
-        Err(error) => Err(Failure::NotDone(format!(
+        Err(error) => Err(Failure::Failed(format!(
             "the changes above were applied, but the node still cannot start ({error}); run `rnacos recover \
              inspect`, then `rnacos recover accept-loss`, or restore a backup"
         ))),
@@ -130,14 +130,14 @@ fn inspection_json(inspection: &recover::Inspection) -> Output {
         "isStateReadable": !inspection.is_state_unreadable,
         "damage": inspection.damage,
         "verifiedFiles": inspection.verified,
-        "quarantined": inspection.aside,
+        "quarantined": inspection.quarantined_names,
         "members": Vec::from_iter(members),
         "report": inspection.to_string(),
     }))
 }
 
 fn open_error_to_failure(error: OpenError) -> Failure {
-    Failure::NotDone(error.to_string())
+    Failure::Failed(error.to_string())
 }
 
 const EMPTY_NODE_WARNING: &str = "this node is EMPTY: it has no configs, users or permissions. Its previous files are quarantined in aside/ in \

@@ -21,7 +21,7 @@ pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) 
 }
 
 /// The output of a command that created a release. Warnings go to standard error.
-pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
+pub(crate) fn release_output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
     released.warnings.iter().for_each(warn);
     if !context.json {
         return Output::success(false, sentence);
@@ -38,8 +38,8 @@ pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResu
     Output::json(&done)
 }
 
-/// Like [`output`], for a release of many items. `shown` has one line for each item, followed by the counts.
-pub(crate) fn summary(
+/// Like [`release_output`], for a release of many items. `shown` has one line for each item, followed by the counts.
+pub(crate) fn release_summary(
     context: &Context,
     mut shown: String,
     released: &ReleaseResult,
@@ -58,12 +58,12 @@ pub(crate) fn summary(
     }
     Output {
         release: released.release,
-        ..output(context, shown, released)
+        ..release_output(context, shown, released)
     }
 }
 
 /// The result of a dry run on a server that does not support dry runs.
-pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
+pub(crate) fn local_dry_run_result(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
     if route.needs_login() {
         return Err(unsupported_release_mode_error());
     }
@@ -79,7 +79,7 @@ pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult,
 
 /// The error for a release mode (such as proposal or scheduled) that the server does not support.
 pub(crate) fn unsupported_release_mode_error() -> Failure {
-    Failure::NotDone(
+    Failure::Failed(
         "nothing was changed: this operation requires an rnacos server at feature level 4".to_owned(),
     )
 }

@@ -48,18 +48,18 @@ impl ServerSelection {
                     && self.is_setting_set(&HTTP_PORT_SETTINGS)
                     && ![0, port].contains(&network.http_port)
                 {
-                    let why = format!(
+                    let reason = format!(
                         "the node with data directory {directory} uses HTTP port {port}, not {}",
                         network.http_port
                     );
                     // Unless the data directory was given as a flag, the port takes precedence.
                     if !self.is_set_by_flag(&DATA_DIR_SETTINGS) {
-                        warn(why);
+                        warn(reason);
                         return Ok(());
                     }
-                    self.reject_flags(
+                    self.reject_if_set_by_flag(
                         &HTTP_PORT_SETTINGS,
-                        &why,
+                        &reason,
                         "remove either --data-dir or --http-port",
                     )?;
                 }
@@ -69,10 +69,10 @@ impl ServerSelection {
                 }
             }
             Some(LocalNode::Stopped) if url.is_none() || self.is_set_by_flag(&DATA_DIR_SETTINGS) => {
-                let why = format!("no node is running with data directory {directory}");
-                self.reject_flags(
+                let reason = format!("no node is running with data directory {directory}");
+                self.reject_if_set_by_flag(
                     &DATA_DIR_SETTINGS,
-                    &why,
+                    &reason,
                     "start the node, or select a server with --url only",
                 )?;
             }
@@ -97,14 +97,14 @@ impl ServerSelection {
 
     /// Reports that `url` is not the local node: an error if a flag selected that node, otherwise a warning.
     fn reject_url_mismatch(&self, url: &str, local: SocketAddr) -> Result<(), Failure> {
-        let why = format!(
+        let reason = format!(
             "URL {} does not match the local node at {local} (selected by the data directory or HTTP port \
              setting)",
             domain::model::without_credentials(url)
         );
-        self.reject_flags(
+        self.reject_if_set_by_flag(
             &[&DATA_DIR_SETTINGS[..], &HTTP_PORT_SETTINGS].concat(),
-            &why,
+            &reason,
             "remove --data-dir and --http-port, or --url, RNACOS_URL and --profile",
         )
     }
@@ -130,12 +130,12 @@ impl ServerSelection {
                 if self.is_setting_set(&HTTP_PORT_SETTINGS)
                     && ![0, node.http.port()].contains(&settings.network.http_port) =>
             {
-                let why = format!(
+                let reason = format!(
                     "the node with data directory {directory} uses HTTP port {}, not {}",
                     node.http.port(),
                     settings.network.http_port
                 );
-                self.reject_flags(&HTTP_PORT_SETTINGS, &why, "select the node with --data-dir")
+                self.reject_if_set_by_flag(&HTTP_PORT_SETTINGS, &reason, "select the node with --data-dir")
             }
             _ => Ok(()),
         }
@@ -157,8 +157,8 @@ impl ServerSelection {
                 SocketAddr::new(connect_address(node.http.ip()), node.grpc_port).to_string(),
             )),
             LocalNode::Stopped => {
-                let why = format!("no node is running with data directory {}", directory.display());
-                self.reject_flags(&DATA_DIR_SETTINGS, &why, "select a member with --at")
+                let reason = format!("no node is running with data directory {}", directory.display());
+                self.reject_if_set_by_flag(&DATA_DIR_SETTINGS, &reason, "select a member with --at")
                     .map(|()| None)
             }
             LocalNode::Unknown => Ok(None),
@@ -167,11 +167,11 @@ impl ServerSelection {
 
     /// Fails if one of these settings is given as a flag. An environment variable or a settings file may be
     /// meant for a server in the same environment, so it only causes a warning.
-    fn reject_flags(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
+    fn reject_if_set_by_flag(&self, names: &[&str], reason: &str, advice: &str) -> Result<(), Failure> {
         if self.is_set_by_flag(names) {
-            return Err(Failure::NotDone(format!("{why}; {advice}")));
+            return Err(Failure::Failed(format!("{reason}; {advice}")));
         }
-        warn(why);
+        warn(reason);
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::arguments::naming::{ServiceCommand, ServiceName};
-use crate::arguments::server::Server;
+use crate::arguments::server::ConnectionArgs;
 use crate::output::warn;
 use crate::{CommandResult, Context, Failure, Output, callers, hints, watch};
 use client::{Address, ClientError, Instance};
@@ -12,12 +12,12 @@ use engine::settings::Settings;
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {
     let namespace = command.namespace();
-    let open = async |server: &Server| {
+    let open = async |server: &ConnectionArgs| {
         Context::open(server, settings)?
             .check_namespaces(namespace.as_slice())
             .await
     };
-    let read = async |server: &Server| {
+    let read = async |server: &ConnectionArgs| {
         Context::read_only(server, settings)?
             .check_namespaces(namespace.as_slice())
             .await
@@ -33,11 +33,11 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             name,
             existence,
             server,
-        } => callers::show_callers(read(server).await?, key(name), existence.must_exist).await,
+        } => callers::show_callers(read(server).await?, service_key(name), existence.must_exist).await,
         ServiceCommand::Lost { drop: true, server } => remove_retained_instances(open(server).await?).await,
         ServiceCommand::Lost { server, .. } => callers::show_lost_services(read(server).await?).await,
         ServiceCommand::Watch { name, count, server } => {
-            watch::service(read(server).await?, key(name), *count).await
+            watch::watch_service(read(server).await?, service_key(name), *count).await
         }
         ServiceCommand::Register {
             name,
@@ -48,11 +48,11 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
         } => {
             let metadata = pairs_to_json(metadata)?;
             let mut context = open(server).await?;
-            hints::check_group_of_service(&mut context.client, key(name)).await;
+            hints::check_group_of_service(&mut context.client, service_key(name)).await;
             context.confirm_write(&format!("register {address} for {}", name.service))?;
             context
                 .client
-                .register(key(name), split_host_port(address), weight, &metadata)
+                .register(service_key(name), split_host_port(address), weight, &metadata)
                 .await?;
             Ok(Output::success(
                 context.json,
@@ -90,23 +90,23 @@ async fn deregister(
     must_exist: bool,
 ) -> CommandResult {
     let (service, wanted) = (&name.service, split_host_port(address));
-    match context.client.instances(key(name)).await {
+    match context.client.instances(service_key(name)).await {
         Ok(there) if there.is_empty() => {
-            let why = hints::missing_service_message(&mut context.client, key(name)).await;
-            return Output::already_removed_result(context.json, must_exist, why);
+            let reason = hints::missing_service_message(&mut context.client, service_key(name)).await;
+            return Output::already_removed_result(context.json, must_exist, reason);
         }
         Ok(mut there) => {
             there.retain(|it| {
                 address::same_host_and_port(&address::join_host_port(&it.ip, &it.port), address)
             });
             if there.is_empty() {
-                let why = format!(
+                let reason = format!(
                     "instance {address} not found in service {service}; list instances with `rnacos service get`"
                 );
-                return Output::already_removed_result(context.json, must_exist, why);
+                return Output::already_removed_result(context.json, must_exist, reason);
             }
             if there.iter().all(|it| it.ephemeral == "true") {
-                return Err(Failure::NotDone(format!(
+                return Err(Failure::Failed(format!(
                     "instance {address} was registered by an application, and only that application can deregister \
                      it; to stop traffic to it, run `rnacos machine offline {address}`"
                 )));
@@ -118,7 +118,7 @@ async fn deregister(
         Err(error) => return Err(error.into()),
     }
     context.confirm_write(&format!("deregister {address} from {service}"))?;
-    context.client.deregister(key(name), wanted).await?;
+    context.client.deregister(service_key(name), wanted).await?;
     Ok(Output::success(
         context.json,
         format!("deregistered {address} from {service}"),
@@ -140,12 +140,12 @@ async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandRe
 }
 
 async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
-    let mut found = context.client.instances(key(name)).await?;
+    let mut found = context.client.instances(service_key(name)).await?;
     let head = ["ADDRESS", "STATE", "WEIGHT", "CLUSTER", "METADATA"];
     if found.iter().all(|it| it.site.is_empty()) {
-        let rows: Vec<_> = found.iter().map(row).collect();
+        let rows: Vec<_> = found.iter().map(instance_row).collect();
         let note = match found.is_empty() {
-            true => Some(hints::missing_service_message(&mut context.client, key(name)).await),
+            true => Some(hints::missing_service_message(&mut context.client, service_key(name)).await),
             false => None,
         };
         return Ok(Output::table(context.json, &found, head, &rows)
@@ -155,7 +155,7 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
     // Instances of another registry are listed separately, after those of this cluster.
     found.sort_by(|one, other| one.site.cmp(&other.site));
     let rows = found.iter().map(|it| {
-        let [address, state, weight, cluster, metadata] = row(it);
+        let [address, state, weight, cluster, metadata] = instance_row(it);
         [address, state, weight, cluster, it.site.clone(), metadata]
     });
     let rows: Vec<_> = rows.collect();
@@ -163,7 +163,7 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-fn row(it: &Instance) -> [String; 5] {
+fn instance_row(it: &Instance) -> [String; 5] {
     let state = match (it.enabled.as_str(), it.healthy.as_str()) {
         ("false", _) => "disabled",
         (_, "false") => "unhealthy",
@@ -185,14 +185,14 @@ fn pairs_to_json(pairs: &[String]) -> Result<String, Failure> {
     let pairs = pairs.iter().map(|pair| {
         let (key, value) = pair
             .split_once('=')
-            .ok_or_else(|| Failure::NotDone(format!("invalid metadata {pair}: expected KEY=VALUE")))?;
+            .ok_or_else(|| Failure::Failed(format!("invalid metadata {pair}: expected KEY=VALUE")))?;
         Ok((key.to_owned(), Value::from(value)))
     });
     let object: Map<_, _> = pairs.collect::<Result<_, Failure>>()?;
     Ok(Value::Object(object).to_string())
 }
 
-fn key(name: &ServiceName) -> client::Key<'_> {
+fn service_key(name: &ServiceName) -> client::Key<'_> {
     (&name.place.namespace, &name.place.group, &name.service)
 }
 

@@ -23,11 +23,11 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
         Err(error) if error.is_unsupported() => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let invalid = |why: &dyn std::fmt::Display| {
-        Failure::NotDone(format!("the server sent an invalid sync base: {why}"))
+    let invalid = |reason: &dyn std::fmt::Display| {
+        Failure::Failed(format!("the server sent an invalid sync base: {reason}"))
     };
     let rows: Vec<Row> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
-    let entries = rows.iter().map(|row| row.parse().map_err(|why| invalid(&why)));
+    let entries = rows.iter().map(|row| row.parse().map_err(|reason| invalid(&reason)));
     let entries: Vec<_> = entries.collect::<Result<_, _>>()?;
     Ok(Some(entries.into_iter().filter_map(|(_, entry)| entry).collect()))
 }
@@ -39,14 +39,14 @@ pub(crate) struct ExportBase {
     /// Last synced MD5s, which the export uses to detect which side has changed.
     entries: BTreeMap<SyncKey, BaseMd5s>,
     /// Keys whose sync base belongs to another registry. An export to a second registry must not overwrite them.
-    foreign: BTreeSet<SyncKey>,
+    foreign_keys: BTreeSet<SyncKey>,
     /// Pending updates; `None` removes the entry.
     updates: BTreeMap<SyncKey, Option<BaseMd5s>>,
     /// Whether the server can store a sync base.
     is_stored: bool,
     /// Whether the sync base has several configs and the remote registry has none of them. The registry may have lost
     /// its data.
-    pub(crate) is_emptied: bool,
+    pub(crate) is_remote_emptied: bool,
 }
 
 impl ExportBase {
@@ -70,8 +70,8 @@ impl ExportBase {
         for entry in stored {
             match matching.contains(&entry.registry) {
                 true if is_ignored => {}
-                true => drop(base.entries.insert(entry.about, entry.agreed)),
-                false => drop(base.foreign.insert(entry.about)),
+                true => drop(base.entries.insert(entry.key, entry.md5s)),
+                false => drop(base.foreign_keys.insert(entry.key)),
             }
         }
         let configs = base.entries.keys().filter_map(|about| match about {
@@ -79,7 +79,7 @@ impl ExportBase {
             _ => None,
         });
         let present: Vec<bool> = configs.collect();
-        base.is_emptied = present.len() > 1 && !present.contains(&true);
+        base.is_remote_emptied = present.len() > 1 && !present.contains(&true);
         Ok(base)
     }
 
@@ -90,7 +90,7 @@ impl ExportBase {
 
     /// Returns the local and remote MD5s from the last time that both sides were in sync.
     pub(crate) fn last_synced_md5s(&self, about: &SyncKey) -> Option<(Md5, Md5)> {
-        self.entries.get(about).map(|agreed| (agreed.ours, agreed.theirs))
+        self.entries.get(about).map(|agreed| (agreed.local, agreed.remote))
     }
 
     /// Compares the MD5s of an item with its last synced MD5s. If there is a sync base but no entry, both
@@ -105,7 +105,7 @@ impl ExportBase {
 
     /// Records that both sides now have this MD5, or that neither has the item.
     pub(crate) fn update(&mut self, about: SyncKey, md5: Option<Md5>) {
-        if !self.foreign.contains(&about) {
+        if !self.foreign_keys.contains(&about) {
             self.updates.insert(about, md5.map(BaseMd5s::with_same_md5));
         }
     }
@@ -148,7 +148,7 @@ async fn remote_md5s(
     other: &mut Client,
     base: &[SyncBaseEntry],
 ) -> Result<BTreeMap<ConfigKey, Option<Md5>>, Failure> {
-    let namespaces: BTreeSet<_> = base.iter().map(|entry| entry.about.namespace_id()).collect();
+    let namespaces: BTreeSet<_> = base.iter().map(|entry| entry.key.namespace_id()).collect();
     let mut md5s = BTreeMap::new();
     for id in namespaces {
         let listed = match other.configs(id.as_public_str(), "", "").await {

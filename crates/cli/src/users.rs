@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::arguments::Local;
+use crate::arguments::DataDirCommand;
 use crate::arguments::access::{PermissionCommand, RoleCommand, UserCommand};
 use crate::config::text_file::read_text;
 use crate::output::{result_json, warn};
@@ -24,36 +24,36 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs `rnacos user …`.
 pub(crate) fn run_user_command(
-    Local { command, json }: Local<UserCommand>,
+    DataDirCommand { command, json }: DataDirCommand<UserCommand>,
     settings: &Settings,
 ) -> CommandResult {
     let password = |from_input| read_or_generate_password(from_input, settings.access.strong_passwords);
     let prepared = match command {
         UserCommand::Add { user, password_stdin } => {
-            password(password_stdin).map(|(hash, made)| (LocalCommand::AddUser { user, hash }, made))
+            password(password_stdin).map(|(hash, created)| (LocalCommand::AddUser { user, hash }, created))
         }
         UserCommand::ResetPassword {
             user,
             password_stdin,
             keep_logins,
-        } => password(password_stdin).map(|(hash, made)| {
+        } => password(password_stdin).map(|(hash, created)| {
             let request = if keep_logins {
                 LocalCommand::ChangePassword { user, hash }
             } else {
                 LocalCommand::ResetPassword { user, hash }
             };
-            (request, made)
+            (request, created)
         }),
         UserCommand::Delete { user } => Ok((LocalCommand::DeleteUser { user }, None)),
         UserCommand::List => Ok((LocalCommand::Users, None)),
     };
-    let (request, made) = prepared.map_err(Failure::NotDone)?;
-    run(&request, made, &settings.storage.dir, json, false)
+    let (request, created) = prepared.map_err(Failure::Failed)?;
+    run(&request, created, &settings.storage.dir, json, false)
 }
 
 /// Runs `rnacos role …`.
 pub(crate) fn run_role_command(
-    Local { command, json }: Local<RoleCommand>,
+    DataDirCommand { command, json }: DataDirCommand<RoleCommand>,
     settings: &Settings,
 ) -> CommandResult {
     let must_exist = matches!(command, RoleCommand::Remove { existence, .. } if existence.must_exist);
@@ -68,7 +68,7 @@ pub(crate) fn run_role_command(
 
 /// Runs `rnacos permission …`.
 pub(crate) fn run_permission_command(
-    Local { command, json }: Local<PermissionCommand>,
+    DataDirCommand { command, json }: DataDirCommand<PermissionCommand>,
     settings: &Settings,
 ) -> CommandResult {
     let must_exist = matches!(command, PermissionCommand::Revoke { existence, .. } if existence.must_exist);
@@ -98,16 +98,16 @@ pub(crate) fn run_permission_command(
     run(&request, None, &settings.storage.dir, json, must_exist)
 }
 
-/// Sends the request to the node and returns the result. `made` is a newly generated password, which must be shown to the
+/// Sends the request to the node and returns the result. `created` is a newly generated password, which must be shown to the
 /// user.
 fn run(
     request: &LocalCommand,
-    made: Option<String>,
+    created: Option<String>,
     dir: &Path,
     json: bool,
     must_exist: bool,
 ) -> CommandResult {
-    match send_local_command(request, dir).map_err(Failure::NotDone)? {
+    match send_local_command(request, dir).map_err(Failure::Failed)? {
         Some(LocalResponse::Done(lines)) if json && request.is_read_only() => {
             let row = |line: &String| match request {
                 LocalCommand::Users => Ok(json!({"user": line})),
@@ -115,7 +115,7 @@ fn run(
             };
             let rows: Result<Vec<_>, _> = lines.iter().map(row).collect();
             let rows =
-                rows.map_err(|error| Failure::NotDone(format!("the node sent an invalid list: {error}")))?;
+                rows.map_err(|error| Failure::Failed(format!("the node sent an invalid list: {error}")))?;
             Ok(Output::json(&rows))
         }
         Some(LocalResponse::Done(mut lines)) => {
@@ -126,12 +126,12 @@ fn run(
                 .for_each(warn);
             if json {
                 let mut done = result_json(true, &lines.join("\n"));
-                if let Some(password) = made {
+                if let Some(password) = created {
                     done["password"] = password.into();
                 }
                 return Ok(Output::json(&done));
             }
-            lines.extend(made.map(|password| format!("password: {password}")));
+            lines.extend(created.map(|password| format!("password: {password}")));
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
             Ok(Output::text(text)
                 .with_stderr_message(lines.is_empty().then(|| "no entries found".to_owned())))
@@ -139,15 +139,15 @@ fn run(
         Some(LocalResponse::Refused(reason)) if reason.starts_with(NOT_FOUND_ERROR_PREFIX) => {
             Output::already_removed_result(json, must_exist, reason)
         }
-        Some(LocalResponse::Refused(reason)) => Err(Failure::NotDone(reason)),
+        Some(LocalResponse::Refused(reason)) => Err(Failure::Failed(reason)),
         None => {
-            let made = made.map(|password| format!(" The password will be: {password}"));
+            let created = created.map(|password| format!(" The password will be: {password}"));
             Err(Failure::Unknown(format!(
                 "the node with data directory {} did not respond within {} s. It will execute the command once it is \
                  running and the cluster has a leader.{}",
                 dir.display(),
                 RESPONSE_TIMEOUT.as_secs(),
-                made.unwrap_or_default()
+                created.unwrap_or_default()
             )))
         }
     }
@@ -155,18 +155,18 @@ fn run(
 
 /// Requests an administrator token from the node with this data directory. Requires write access to the directory.
 pub(crate) fn local_admin_token(dir: &Path) -> Option<String> {
-    let why = match send_local_command(&LocalCommand::Ticket, dir) {
+    let reason = match send_local_command(&LocalCommand::Ticket, dir) {
         Ok(Some(LocalResponse::Done(lines))) => return lines.into_iter().next(),
         Ok(None) => format!(
             "data directory {}: no node is responding (use --data-dir to select a different directory)",
             dir.display()
         ),
-        Err(why) if dir.is_dir() => why,
+        Err(reason) if dir.is_dir() => reason,
         // If the directory does not exist, the node probably runs on another machine.
         _ => return None,
     };
     engine::terminal::print_error(format!(
-        "rnacos: local login failed: {why}; specify --user and --password, or --token"
+        "rnacos: local login failed: {reason}; specify --user and --password, or --token"
     ));
     None
 }
@@ -195,8 +195,8 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
     request.submit(dir).map_err(failed)?;
     let started = clock::now();
     while started.elapsed() < RESPONSE_TIMEOUT {
-        if let Some(answer) = LocalResponse::take(dir).map_err(failed)? {
-            return Ok(Some(answer));
+        if let Some(response) = LocalResponse::take(dir).map_err(failed)? {
+            return Ok(Some(response));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -205,17 +205,17 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
 
 /// The hash of a password, and the password itself if it was generated here.
 fn read_or_generate_password(from_input: bool, strong: bool) -> Result<(String, Option<String>), String> {
-    let (password, made) = if from_input {
+    let (password, created) = if from_input {
         (read_password_from_stdin()?, None)
     } else {
-        let made = domain::access::encode_base64(&rand::random::<[u8; 15]>());
-        (made.clone(), Some(made))
+        let created = domain::access::encode_base64(&rand::random::<[u8; 15]>());
+        (created.clone(), Some(created))
     };
     if strong {
         PasswordHash::check_password_strength(&password).map_err(|error| error.to_string())?;
     }
     let hash = PasswordHash::from_password(&password).map_err(|error| error.to_string())?;
-    Ok((hash.expose().to_owned(), made))
+    Ok((hash.expose().to_owned(), created))
 }
 
 /// Reads the password from standard input, without the line ending and the byte order mark that Windows may add.

@@ -21,11 +21,11 @@ struct WatchState<'a, V> {
     key: Key<'a>,
     json: bool,
     /// The last version read.
-    known: Option<V>,
+    last_version: Option<V>,
     /// Number of changes printed.
     shown: u64,
     /// Whether the process that reads standard output has closed the pipe, as `head -1` does.
-    is_unread: bool,
+    is_stdout_closed: bool,
 }
 
 trait WatchTarget {
@@ -51,16 +51,16 @@ where
     let mut watched = WatchState {
         key,
         json: context.json,
-        known: None,
+        last_version: None,
         shown: 0,
-        is_unread: false,
+        is_stdout_closed: false,
     };
     let (mut has_begun, mut was_away) = (false, false);
     loop {
         match watch_until_disconnected(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
-            Err(Failure::Client(ClientError::Unreachable(why))) if has_begun => {
-                terminal::print_error(format_args!("rnacos: {why}; retrying"));
+            Err(Failure::Client(ClientError::Unreachable(reason))) if has_begun => {
+                terminal::print_error(format_args!("rnacos: {reason}; retrying"));
                 was_away = true;
             }
             // A node that has just started may accept connections before it can issue login tokens.
@@ -83,7 +83,7 @@ where
     let mut listening = client.open_watch_connection(WatchState::<V>::MODULE).await?;
     watched.start_watching(client, &mut listening).await?;
     *has_begun = true;
-    while !watched.is_unread && count.is_none_or(|count| watched.shown < count) {
+    while !watched.is_stdout_closed && count.is_none_or(|count| watched.shown < count) {
         let news = listening.next().await?;
         watched.handle_notification(news, client, &mut listening).await?;
     }
@@ -92,9 +92,9 @@ where
 
 impl<V> WatchState<'_, V> {
     fn print_change(&mut self, text: &str) -> Result<(), Failure> {
-        let is_read = terminal::print(text).map_err(|error| Failure::NotDone(error.to_string()))?;
+        let is_read = terminal::print(text).map_err(|error| Failure::Failed(error.to_string()))?;
         self.shown += 1;
-        self.is_unread = !is_read;
+        self.is_stdout_closed = !is_read;
         Ok(())
     }
 }
@@ -104,7 +104,7 @@ fn format_current_time() -> String {
 }
 
 /// `rnacos config watch`
-pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_config(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
     watch::<Option<String>>(context, key, count).await
 }
 
@@ -128,7 +128,7 @@ impl WatchState<'_, Option<String>> {
     }
 
     fn update(&mut self, text: Option<String>) -> Result<(), Failure> {
-        let Some(before) = self.known.replace(text.clone()) else {
+        let Some(before) = self.last_version.replace(text.clone()) else {
             return Ok(());
         };
         if before == text {
@@ -168,13 +168,13 @@ impl WatchTarget for WatchState<'_, Option<String>> {
 }
 
 /// `rnacos service watch`
-pub(super) async fn service(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_service(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
     watch::<Vec<Instance>>(context, key, count).await
 }
 
 impl WatchState<'_, Vec<Instance>> {
     fn update(&mut self, now_there: Vec<Instance>) -> Result<(), Failure> {
-        let Some(before) = self.known.replace(now_there.clone()) else {
+        let Some(before) = self.last_version.replace(now_there.clone()) else {
             return Ok(());
         };
         let lines = instance_diff_lines(&before, &now_there);

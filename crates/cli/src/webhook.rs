@@ -3,16 +3,16 @@
 use http::Method;
 use serde_json::json;
 
-use crate::arguments::server::Server;
+use crate::arguments::server::ConnectionArgs;
 use crate::arguments::webhook::{HookArguments, WebhookCommand};
-use crate::output::field;
+use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::settings::Settings;
 
 const WEBHOOKS_API_PATH: &str = "/v3/console/rnacos/webhooks";
 
 pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> CommandResult {
-    let open = |server: &Server| Context::open(server, settings);
+    let open = |server: &ConnectionArgs| Context::open(server, settings);
     match command {
         WebhookCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         WebhookCommand::Add {
@@ -65,7 +65,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .await?;
             let mut all = all.as_array().into_iter().flatten();
             if all.any(|hook| hook["number"] == *number && hook["isOn"] == false) {
-                return Err(Failure::NotDone(format!(
+                return Err(Failure::Failed(format!(
                     "webhook {number} is disabled; enable it with `rnacos webhook set {number} --on true`"
                 )));
             }
@@ -127,7 +127,7 @@ async fn list(mut context: Context) -> CommandResult {
         .await?;
     let rows = found.as_array().into_iter().flatten().map(|one| {
         let is = |name: &str| one[name].as_bool().unwrap_or_default();
-        let state = match (is("isOn"), is("isStopped"), &*field(one, "error")) {
+        let state = match (is("isOn"), is("isStopped"), &*field_or_empty(one, "error")) {
             (false, ..) => "off".to_owned(),
             (true, true, error) => format!("stopped: {error}"),
             (true, false, "") => "on".to_owned(),
@@ -135,9 +135,9 @@ async fn list(mut context: Context) -> CommandResult {
         };
         [
             one["number"].to_string(),
-            field(one, "name"),
-            field(one, "host"),
-            field(one, "form"),
+            field_or_empty(one, "name"),
+            field_or_empty(one, "host"),
+            field_or_empty(one, "form"),
             state,
         ]
     });
@@ -149,15 +149,15 @@ async fn list(mut context: Context) -> CommandResult {
 async fn add(mut context: Context, url: &str, change: &HookArguments) -> CommandResult {
     context.confirm_write("add a webhook")?;
     let params = [vec![("url", url.to_owned())], request_params(change)].concat();
-    let made = context
+    let created = context
         .client
         .request_extension(Method::POST, WEBHOOKS_API_PATH, &borrow_params(&params))
         .await?;
     if context.json {
-        return Ok(Output::json(&made));
+        return Ok(Output::json(&created));
     }
-    let mut done = format!("added webhook {}\n", made["number"]);
-    if let Some(secret) = made["secret"].as_str().filter(|secret| !secret.is_empty()) {
+    let mut done = format!("added webhook {}\n", created["number"]);
+    if let Some(secret) = created["secret"].as_str().filter(|secret| !secret.is_empty()) {
         done.push_str(&format!("signing secret (shown only once): {secret}\n"));
     }
     Ok(Output::text(done))
@@ -192,9 +192,9 @@ async fn test(mut context: Context, number: u32) -> CommandResult {
         .request_extension(Method::POST, &path, &[("number", &number)])
         .await?;
     if answered["isAccepted"].as_bool() != Some(true) {
-        let why = answered["error"].as_str().unwrap_or_default();
-        return Err(Failure::NotDone(format!(
-            "failed to deliver the test message: {why}"
+        let reason = answered["error"].as_str().unwrap_or_default();
+        return Err(Failure::Failed(format!(
+            "failed to deliver the test message: {reason}"
         )));
     }
     Ok(Output::success(context.json, "delivered the test message"))

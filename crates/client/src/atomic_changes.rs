@@ -79,7 +79,7 @@ impl Client {
         changes: &[ConfigChange<'_>],
         message: &str,
     ) -> Result<bool> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(false);
         }
         let changes = Value::from_iter(changes.iter().copied().map(ConfigChange::to_json)).to_string();
@@ -88,28 +88,28 @@ impl Client {
             params.push(("changeMessage", message));
         }
         let asked = ApiRequest {
-            verb: &Method::POST,
+            method: &Method::POST,
             path: "/v3/admin/cs/config/batch",
             params: &params,
             headers: &[],
         };
-        let answer = self.transport.send_api_request(asked).await?;
-        if is_route_unsupported(&answer) {
+        let response = self.transport.send_api_request(asked).await?;
+        if is_route_unsupported(&response) {
             return Ok(false);
         }
-        Ok(self.parse_v3_data(&answer)?.is_some())
+        Ok(self.parse_v3_data(&response)?.is_some())
     }
 }
 
 /// Whether the server does not support atomic changes: the route allows only other methods, or the cluster still has
 /// nodes of an older version.
-pub(super) fn is_route_unsupported(answer: &HttpResponse) -> bool {
-    let refused = [
+pub(super) fn is_route_unsupported(response: &HttpResponse) -> bool {
+    let rejected = [
         StatusCode::NOT_FOUND,
         StatusCode::METHOD_NOT_ALLOWED,
         StatusCode::NOT_IMPLEMENTED,
     ];
     let is_too_early =
-        answer.status == StatusCode::SERVICE_UNAVAILABLE && answer.body_text().contains("feature level");
-    refused.contains(&answer.status) || answer.headers.contains_key(ALLOW) || is_too_early
+        response.status == StatusCode::SERVICE_UNAVAILABLE && response.body_text().contains("feature level");
+    rejected.contains(&response.status) || response.headers.contains_key(ALLOW) || is_too_early
 }

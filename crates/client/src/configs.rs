@@ -115,15 +115,15 @@ impl Client {
             return Ok(found.is_object().then(|| parse_config(&found)));
         }
         let params = [v1_config_params(key), vec![("show", "all")]].concat();
-        let answer = match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
-            Ok(answer) => answer,
+        let response = match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
+            Ok(response) => response,
             Err(ClientError::NotFound(_)) => return Ok(None),
             Err(error) => return Err(error),
         };
-        Ok(if is_raw_content_response(&answer) {
-            Some(config_from_content(&answer))
+        Ok(if is_raw_content_response(&response) {
+            Some(config_from_content(&response))
         } else {
-            let found = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
+            let found = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
             found.is_object().then(|| parse_config(&found))
         })
     }
@@ -148,7 +148,7 @@ impl Client {
         let params = [with(v3_config_params(key), "configTags"), vec![("copy", "true")]].concat();
         let done = self
             .send_v3_request(ApiRequest {
-                verb: &Method::POST,
+                method: &Method::POST,
                 path: "/v3/admin/cs/config",
                 params: &params,
                 headers: condition.as_slice(),
@@ -166,23 +166,23 @@ impl Client {
         }
         let published = self
             .send_v1_request(ApiRequest {
-                verb: &Method::POST,
+                method: &Method::POST,
                 path: "/v1/cs/configs",
                 params: &with(v1_config_params(key), "config_tags"),
                 headers: condition.as_slice(),
             })
             .await;
-        let refused = match published {
-            Ok(answer) if answer.body_text() == "true" => return Ok(()),
-            Ok(answer) => {
-                ClientError::Refused(format!("failed to publish the config: {}", answer.body_text()))
+        let rejected = match published {
+            Ok(response) if response.body_text() == "true" => return Ok(()),
+            Ok(response) => {
+                ClientError::Refused(format!("failed to publish the config: {}", response.body_text()))
             }
             Err(error @ ClientError::Refused(_)) => error,
             Err(error) => return Err(error),
         };
         // The error response does not say whether the precondition failed.
         self.check_precondition(key, new.condition).await?;
-        Err(refused)
+        Err(rejected)
     }
 
     /// Whether a config with these attributes must be published over gRPC, because API v1 would drop its data key.
@@ -227,8 +227,8 @@ impl Client {
 }
 
 /// Converts a `false` response, which some routes return on failure, into an error.
-pub(super) fn require_true(answer: &Value, otherwise: &str) -> Result<()> {
-    if *answer == Value::Bool(false) {
+pub(super) fn require_true(response: &Value, otherwise: &str) -> Result<()> {
+    if *response == Value::Bool(false) {
         return Err(ClientError::Refused(otherwise.to_owned()));
     }
     Ok(())
@@ -258,15 +258,15 @@ pub(super) fn parse_config(found: &Value) -> Config {
 }
 
 /// Whether the response is only the raw content with its MD5, as r-nacos always sends it.
-fn is_raw_content_response(answer: &HttpResponse) -> bool {
-    answer.headers.contains_key("content-md5")
+fn is_raw_content_response(response: &HttpResponse) -> bool {
+    response.headers.contains_key("content-md5")
 }
 
-fn config_from_content(answer: &HttpResponse) -> Config {
-    let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
+fn config_from_content(response: &HttpResponse) -> Config {
+    let header = |name: &str| response.headers.get(name).and_then(|value| value.to_str().ok());
     Config {
-        content: String::from_utf8_lossy(&answer.body).into_owned(),
-        md5: Md5::of(&answer.body).to_string(),
+        content: String::from_utf8_lossy(&response.body).into_owned(),
+        md5: Md5::of(&response.body).to_string(),
         attributes: Attributes {
             kind: header("config-type").unwrap_or_default().to_owned(),
             encrypted_data_key: Some(header("encrypted-data-key").unwrap_or_default().to_owned()),

@@ -15,9 +15,9 @@ pub enum ConsumedConfig {
     /// The config does not exist.
     Missing,
     /// This machine receives a gray version, so the stable version is unknown.
-    Variant,
+    Gray,
     /// The MD5 of the content and the MD5 that the server reports. They differ if the server decrypted the content.
-    Text([Md5; 2]),
+    Content([Md5; 2]),
 }
 
 impl Client {
@@ -33,8 +33,8 @@ impl Client {
             .request_v1_json(Method::GET, "/v1/ns/instance/list", &params)
             .await
         {
-            Ok(mut answer) => answer.get_mut("hosts").map(Value::take),
-            Err(ClientError::NotFound(_) | ClientError::Refused(_)) if self.is_modern => {
+            Ok(mut response) => response.get_mut("hosts").map(Value::take),
+            Err(ClientError::NotFound(_) | ClientError::Refused(_)) if self.supports_v3 => {
                 // API v3 returns only the clusters that the request names.
                 let all = self.all_service_instances(key, product).await?;
                 let clusters: BTreeSet<&str> = all.iter().map(|one| one.cluster.as_str()).collect();
@@ -71,8 +71,8 @@ impl Client {
         let of = |is_variant: bool, content: &[u8], named: &str| {
             let md5 = Md5::of(content);
             match is_variant {
-                true => ConsumedConfig::Variant,
-                false => ConsumedConfig::Text([md5, Md5::from_hex(named).unwrap_or(md5)]),
+                true => ConsumedConfig::Gray,
+                false => ConsumedConfig::Content([md5, Md5::from_hex(named).unwrap_or(md5)]),
             }
         };
         if let Some(found) = self
@@ -89,11 +89,11 @@ impl Client {
                 &md5,
             ));
         }
-        let answer = self
+        let response = self
             .request_v1(Method::GET, "/v1/cs/configs", &v1_config_params(key))
             .await?;
-        let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
+        let header = |name: &str| response.headers.get(name).and_then(|value| value.to_str().ok());
         let md5 = header("content-md5").unwrap_or_default();
-        Ok(of(header("isbeta") == Some("true"), &answer.body, md5))
+        Ok(of(header("isbeta") == Some("true"), &response.body, md5))
     }
 }

@@ -82,13 +82,13 @@ impl Client {
                 Err(error) => return Err(error),
             }
         }
-        if !self.is_old {
+        if !self.is_v1_only {
             return Ok(Vec::new());
         }
         let params = [v1_config_params(key), vec![("beta", "true")]].concat();
         match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
-            Ok(answer) => {
-                let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+            Ok(response) => {
+                let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
                 // Nacos 1 and 2 report a failure only in the body.
                 if body["code"] == 500 {
                     return Err(ClientError::Refused(first_field_as_string(&body, &["message"])));
@@ -118,11 +118,11 @@ impl Client {
                 ("pageNo", number.as_str()),
                 ("pageSize", "500"),
             ];
-            let answer = match self.request_v3(Method::GET, modern, &params).await? {
-                Some(answer) => answer,
+            let response = match self.request_v3(Method::GET, modern, &params).await? {
+                Some(response) => response,
                 None => self.request_v1_json(Method::GET, old, &params).await?,
             };
-            let (mut items, total) = page_rows_and_total(&answer);
+            let (mut items, total) = page_rows_and_total(&response);
             let is_last = items.is_empty();
             found.append(&mut items);
             if is_last || found.len() as u64 >= total {

@@ -46,16 +46,16 @@ impl Client {
         if !config.is_decrypted {
             return Ok(config);
         }
-        let withheld = |why: &dyn std::fmt::Display| {
+        let withheld = |reason: &dyn std::fmt::Display| {
             ClientError::Refused(format!(
-                "Nacos returns this config only in decrypted form ({why})"
+                "Nacos returns this config only in decrypted form ({reason})"
             ))
         };
         for _ in 0..CIPHERTEXT_FETCH_ATTEMPTS {
             let served = match self.fetch_served_config(key).await {
                 Ok(served) => served,
                 Err(ClientError::NotFound(_)) => ServedConfig::default(),
-                Err(error @ ClientError::Unreachable(_)) if !self.is_old => return Err(error),
+                Err(error @ ClientError::Unreachable(_)) if !self.is_v1_only => return Err(error),
                 Err(error) => return Err(withheld(&error)),
             };
             if Md5::of(served.content.as_bytes()).to_string() == config.md5 {
@@ -84,18 +84,18 @@ impl Client {
             });
         }
         let request = ConfigQueryRequest {
-            tenant: tenant(key).into(),
+            tenant: tenant_id(key).into(),
             group: key.1.into(),
             data_id: key.2.into(),
             ..ConfigQueryRequest::default()
         };
-        let connection = self.connect().await?;
-        let answer = connection.request_sender().send_grpc_request(&request).await?;
-        let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| grpc_connection_error(&error))?;
+        let connection = self.open_grpc_connection().await?;
+        let response = connection.request_sender().send_grpc_request(&request).await?;
+        let response: ConfigQueryResponse<'_> = response.read().map_err(|error| grpc_connection_error(&error))?;
         Ok(ServedConfig {
-            content: answer.content.unwrap_or_default().into_owned(),
-            key: answer.encrypted_data_key.unwrap_or_default().into_owned(),
-            is_beta: answer.beta,
+            content: response.content.unwrap_or_default().into_owned(),
+            key: response.encrypted_data_key.unwrap_or_default().into_owned(),
+            is_beta: response.beta,
         })
     }
 
@@ -111,32 +111,32 @@ impl Client {
             .iter()
             .map(|(name, value)| ((*name).into(), (*value).into()));
         let request = ConfigPublishRequest {
-            tenant: tenant(key).into(),
+            tenant: tenant_id(key).into(),
             group: key.1.into(),
             data_id: key.2.into(),
             content: content.into(),
             addition_map: fields.collect(),
             ..ConfigPublishRequest::default()
         };
-        let connection = self.connect().await.map_err(|error| {
+        let connection = self.open_grpc_connection().await.map_err(|error| {
             ClientError::Refused(format!(
                 "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
             ))
         })?;
         match connection.request_sender().send_grpc_request(&request).await {
-            Err(ClientError::Refused(why)) => {
-                Err(ClientError::Refused(error_responses::readable_message(&why)))
+            Err(ClientError::Refused(reason)) => {
+                Err(ClientError::Refused(error_responses::readable_message(&reason)))
             }
-            answer => answer.map(drop),
+            response => response.map(drop),
         }
     }
 
     /// Opens a connection for one request. It identifies itself as a sync client, so that `follow finish` does not
     /// count it as an application.
-    async fn connect(&mut self) -> Result<WatchConnection> {
+    async fn open_grpc_connection(&mut self) -> Result<WatchConnection> {
         if self.transport.http.route().proxy.is_some() {
-            let why = "the server's gRPC port cannot be reached through a proxy";
-            return Err(ClientError::Unreachable(why.to_owned()));
+            let reason = "the server's gRPC port cannot be reached through a proxy";
+            return Err(ClientError::Unreachable(reason.to_owned()));
         }
         if let Some((at, error)) = &self.grpc_failure
             && at.elapsed() < GRPC_RETRY_DELAY
@@ -154,6 +154,6 @@ impl Client {
 }
 
 /// Converts a namespace ID to a Nacos 2 tenant, which is empty for the default namespace.
-fn tenant<'a>((namespace, ..): Key<'a>) -> &'a str {
+fn tenant_id<'a>((namespace, ..): Key<'a>) -> &'a str {
     if namespace == "public" { "" } else { namespace }
 }

@@ -24,74 +24,74 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
     let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     match error {
         // Escaping triples the size at most.
-        ClientError::Refused(why) if why.ends_with("is not present") && bytes > NACOS_FORM_BYTES_MAX / 3 => {
-            let why = "the request exceeds the Nacos form size limit of 2 MiB; increase \
+        ClientError::Refused(reason) if reason.ends_with("is not present") && bytes > NACOS_FORM_BYTES_MAX / 3 => {
+            let reason = "the request exceeds the Nacos form size limit of 2 MiB; increase \
                  server.tomcat.max-http-form-post-size in Nacos";
-            ClientError::Refused(why.to_owned())
+            ClientError::Refused(reason.to_owned())
         }
         error => error,
     }
 }
 
 /// The reason for a failed login.
-pub(super) fn login_failure_reason(answer: &HttpResponse) -> String {
-    match error_from_response(answer).to_string() {
+pub(super) fn login_failure_reason(response: &HttpResponse) -> String {
+    match error_from_response(response).to_string() {
         // Nacos also returns these messages for a wrong password.
-        why if why == "user not found!" || why == "unknown user!" => "wrong user name or password".to_owned(),
-        why => why,
+        reason if reason == "user not found!" || reason == "unknown user!" => "wrong user name or password".to_owned(),
+        reason => reason,
     }
 }
 
 /// The error for a response without an API v3 code.
-pub(super) fn error_from_response(answer: &HttpResponse) -> ClientError {
-    let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
+pub(super) fn error_from_response(response: &HttpResponse) -> ClientError {
+    let body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
     let reported = match first_field_as_string(&body, &["message"]) {
         message if message == "No message available" => String::new(),
         // Spring's error page may have no message, only the status.
         message if message.is_empty() && body.get("timestamp").is_some() => String::new(),
-        message if message.is_empty() => answer.body_text(),
+        message if message.is_empty() => response.body_text(),
         message => message,
     };
-    error_from_message(answer, None, &reported)
+    error_from_message(response, None, &reported)
 }
 
 /// The error for an API v3 response.
-pub(super) fn error_from_v3_code(answer: &HttpResponse, code: i64, body: &Value) -> ClientError {
+pub(super) fn error_from_v3_code(response: &HttpResponse, code: i64, body: &Value) -> ClientError {
     let part = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
     let reported = match (part("message"), part("data")) {
         (message, "") => message.to_owned(),
         ("", data) => data.to_owned(),
         (message, data) => format!("{message}: {data}"),
     };
-    error_from_message(answer, Some(code), &reported)
+    error_from_message(response, Some(code), &reported)
 }
 
-fn error_from_message(answer: &HttpResponse, code: Option<i64>, reported: &str) -> ClientError {
-    let status = answer.status.as_u16();
-    let why = match readable_message(reported) {
-        why if !why.is_empty() => why,
+fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str) -> ClientError {
+    let status = response.status.as_u16();
+    let reason = match readable_message(reported) {
+        reason if !reason.is_empty() => reason,
         // Nacos 3 rejects role and permission requests with a successful HTTP status.
-        _ if answer.status.is_success() => {
+        _ if response.status.is_success() => {
             "the server rejected the request without giving a reason".to_owned()
         }
         // If the route existed, the response would contain a message that names the missing item.
         _ if matches!(status, 404 | 405) => {
             format!(
                 "the server does not support this operation (HTTP {})",
-                answer.status
+                response.status
             )
         }
-        _ => format!("the server answered {}", answer.status),
+        _ => format!("the server answered {}", response.status),
     };
     match (status, code) {
-        (401 | 403, _) => ClientError::NotAllowed(why),
-        (_, Some(NOT_FOUND | SERVICE_NOT_FOUND_CODE)) | (404, _) => ClientError::NotFound(why),
-        (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(why),
-        _ if why.starts_with("service not found") => ClientError::NotFound(why),
-        _ if why.starts_with("Cas publish") => {
+        (401 | 403, _) => ClientError::NotAllowed(reason),
+        (_, Some(NOT_FOUND | SERVICE_NOT_FOUND_CODE)) | (404, _) => ClientError::NotFound(reason),
+        (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(reason),
+        _ if reason.starts_with("service not found") => ClientError::NotFound(reason),
+        _ if reason.starts_with("Cas publish") => {
             ClientError::Conflict("the config was modified concurrently".to_owned())
         }
-        _ => ClientError::Refused(why),
+        _ => ClientError::Refused(reason),
     }
 }
 
@@ -99,8 +99,8 @@ fn error_from_message(answer: &HttpResponse, code: Option<i64>, reported: &str) 
 pub(super) fn readable_message(reported: &str) -> String {
     let reported = unescape_html(reported.trim());
     if reported.contains("Incorrect string value") {
-        let why = "the Nacos database cannot store one of the characters, such as an emoji; convert its tables to utf8mb4";
-        return why.to_owned();
+        let reason = "the Nacos database cannot store one of the characters, such as an emoji; convert its tables to utf8mb4";
+        return reason.to_owned();
     }
     if let Some((_, rest)) = reported.rsplit_once("Data too long for column '") {
         let column = rest.split('\'').next().unwrap_or_default();
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn nacos_errors_become_readable_messages() {
-        let refused = |why: &str| ClientError::Refused(why.to_owned());
+        let refused = |reason: &str| ClientError::Refused(reason.to_owned());
         let no_parameter = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         let large = "x".repeat(NACOS_FORM_BYTES_MAX);
         let of_content = |content: &str| {

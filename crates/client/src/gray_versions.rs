@@ -41,7 +41,7 @@ impl Client {
         };
         let params = with(v3_config_params(key), "configTags");
         let asked = ApiRequest {
-            verb: &Method::POST,
+            method: &Method::POST,
             path: "/v3/admin/cs/config",
             params: &params,
             headers: &headers,
@@ -59,7 +59,7 @@ impl Client {
         }
         let params = with(v1_config_params(key), "config_tags");
         let asked = ApiRequest {
-            verb: &Method::POST,
+            method: &Method::POST,
             path: "/v1/cs/configs",
             params: &params,
             headers: &headers,

@@ -38,7 +38,7 @@ impl Transport {
     /// Connects to the gRPC port. Also returns the access token, which is empty if there is none.
     pub(super) async fn connect_grpc(&mut self) -> Result<(GrpcChannel, String)> {
         self.log_in().await?;
-        if let Credentials::Machine(dir, token_of) = &self.login {
+        if let Credentials::LocalCli(dir, token_of) = &self.credentials {
             // Fetch a new token for each connection, because a node restart invalidates the previous one.
             self.token = token_of(dir);
         }
@@ -69,8 +69,8 @@ async fn connect(route: Route) -> Result<Channel> {
     })
 }
 
-fn grpc_unreachable_error(why: impl Display) -> ClientError {
-    ClientError::Unreachable(format!("failed to connect over gRPC: {why}"))
+fn grpc_unreachable_error(reason: impl Display) -> ClientError {
+    ClientError::Unreachable(format!("failed to connect over gRPC: {reason}"))
 }
 
 /// A gRPC connection, shared by its clones.
@@ -85,10 +85,10 @@ impl GrpcChannel {
             .await
             .map_err(|error| grpc_connection_error(&error))?;
         let path = PathAndQuery::from_static("/Request/request");
-        let answer = self.0.unary(Request::new(request), path, PayloadCodec);
-        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
-        let answer = answer.map_err(|_| grpc_connection_error(&"no response within 10 s"))?;
-        Ok(answer
+        let response = self.0.unary(Request::new(request), path, PayloadCodec);
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, response).await;
+        let response = response.map_err(|_| grpc_connection_error(&"no response within 10 s"))?;
+        Ok(response
             .map_err(|error| grpc_connection_error(&error))?
             .into_inner())
     }
@@ -96,7 +96,7 @@ impl GrpcChannel {
     /// Runs the bidirectional stream: sends the messages from `waiting` and passes each server message to `pushes`.
     /// Returns the reason why the stream ended. Nacos sends its headers only with its first message, so callers run
     /// this in a task.
-    pub(super) async fn stream(
+    pub(super) async fn run_stream(
         mut self,
         waiting: mpsc::Receiver<Bytes>,
         pushes: &mpsc::Sender<Result<Payload>>,

@@ -48,11 +48,11 @@ impl Client {
         let (number, size) = (number.to_string(), HISTORY_PAGE_SIZE.to_string());
         let page = [("pageNo", number.as_str()), ("pageSize", &size)];
         let params = [v3_config_params(key), page.to_vec()].concat();
-        let answer = match self
+        let response = match self
             .request_v3(Method::GET, "/v3/admin/cs/history/list", &params)
             .await?
         {
-            Some(answer) => answer,
+            Some(response) => response,
             None => {
                 let params = [v1_config_params(key), page.to_vec(), vec![("search", "accurate")]].concat();
                 self.request_v1_json(Method::GET, "/v1/cs/history", &params)
@@ -68,7 +68,7 @@ impl Client {
             message: first_field_as_string(row, &["changeMessage"]),
             release: first_field_as_string(row, &["release"]),
         };
-        let (items, total) = page_rows_and_total(&answer);
+        let (items, total) = page_rows_and_total(&response);
         Ok((items.iter().map(version).collect(), total))
     }
 
@@ -79,8 +79,8 @@ impl Client {
     pub async fn version(&mut self, key: Key<'_>, number: u64) -> Result<(String, Attributes)> {
         let row = self.history_row(key, number).await?;
         if first_field_as_string(&row, &["publishType"]) == "gray" {
-            let why = format!("version {number} belongs to a gray release; view it in the console");
-            return Err(ClientError::Refused(why));
+            let reason = format!("version {number} belongs to a gray release; view it in the console");
+            return Err(ClientError::Refused(reason));
         }
         if first_field_as_string(&row, &["opType"]).trim() != "U" {
             return Ok(content_and_attributes(&row));

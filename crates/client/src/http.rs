@@ -37,7 +37,7 @@ use domain::model::with_causes;
 pub enum HttpError {
     /// The string is not an HTTP URL.
     #[error("{0} is not a URL such as http://10.0.0.1:8848")]
-    NotUrl(String),
+    InvalidUrl(String),
     /// A TLS file is unreadable or invalid.
     #[error("{}: {why}", path.display())]
     File {
@@ -48,7 +48,7 @@ pub enum HttpError {
     },
     /// No CA certificates are available to verify the server's certificate.
     #[error("no CA certificates found in the system trust store")]
-    NoAuthority,
+    NoCaCertificate,
     /// The caller's address rule forbids the address. Nothing was sent.
     #[error("{server} resolves to {address}, which is a blocked address")]
     Forbidden {
@@ -67,7 +67,7 @@ pub enum HttpError {
     },
     /// The request was sent, but no response arrived. The server may have executed it.
     #[error("{server}: {why}")]
-    NoAnswer {
+    NoResponse {
         /// The server, as specified by the caller.
         server: String,
         /// The reason why no response arrived.
@@ -90,7 +90,7 @@ pub struct Limits {
     /// Timeout for name resolution, connecting and the TLS handshake.
     pub connect: Duration,
     /// Timeout from the request to the response headers, and between two chunks of the body.
-    pub answer: Duration,
+    pub response: Duration,
     /// Maximum size of a response that is read into memory.
     pub body_bytes: usize,
 }
@@ -99,7 +99,7 @@ impl Default for Limits {
     fn default() -> Limits {
         Limits {
             connect: Duration::from_secs(5),
-            answer: Duration::from_mins(1),
+            response: Duration::from_mins(1),
             body_bytes: 256 << 20,
         }
     }
@@ -169,14 +169,14 @@ const PROXY_LOGIN_REJECTED: http::StatusCode = http::StatusCode::PROXY_AUTHENTIC
 #[derive(Debug)]
 pub struct HttpClient {
     route: Arc<Route>,
-    open: Option<SendRequest<Full<Bytes>>>,
+    connection: Option<SendRequest<Full<Bytes>>>,
 }
 
 impl Clone for HttpClient {
     fn clone(&self) -> HttpClient {
         HttpClient {
             route: Arc::clone(&self.route),
-            open: None,
+            connection: None,
         }
     }
 }
@@ -192,7 +192,7 @@ impl HttpClient {
         }
         Ok(HttpClient {
             route: Arc::new(route),
-            open: None,
+            connection: None,
         })
     }
 
@@ -217,27 +217,27 @@ impl HttpClient {
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         // Version 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be literal.
         let proxy = self.route.proxy.as_ref();
-        let Some(literal) = proxy.and_then(|proxy| proxy.login.as_ref()?.without_percent_decoding()) else {
+        let Some(literal) = proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding()) else {
             return self.send(request).await;
         };
-        let answer = self.send(request.clone()).await;
-        let is_refused = match &answer {
-            Ok(answer) => answer.status() == PROXY_LOGIN_REJECTED,
+        let response = self.send(request.clone()).await;
+        let is_refused = match &response {
+            Ok(response) => response.status() == PROXY_LOGIN_REJECTED,
             Err(error) => error
                 .to_string()
                 .ends_with(&format!("it returned HTTP {PROXY_LOGIN_REJECTED}")),
         };
         if !is_refused {
-            return answer;
+            return response;
         }
         let mut route = (*self.route).clone();
         route.proxy = route.proxy.map(|proxy| Url {
-            login: Some(literal),
+            credentials: Some(literal),
             ..proxy
         });
         let mut literal = HttpClient::new(route)?;
-        let answer = Box::pin(literal.send(request)).await?;
-        if answer.status() != PROXY_LOGIN_REJECTED {
+        let response = Box::pin(literal.send(request)).await?;
+        if response.status() != PROXY_LOGIN_REJECTED {
             let warning = "the proxy accepts its credentials only without percent-decoding; write each % in them as %25";
             match tracing::dispatcher::has_been_set() {
                 true => tracing::warn!("{warning}"),
@@ -245,14 +245,14 @@ impl HttpClient {
             }
             *self = literal;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         let mut request = self.prepare_request(request)?;
-        let within = self.route.limits.answer;
+        let within = self.route.limits.response;
         // An idle connection may have been closed. hyper then returns the request unsent.
-        let open = self.open.take().filter(SendRequest::is_ready);
+        let open = self.connection.take().filter(SendRequest::is_ready);
         let is_new = open.is_none();
         let mut open = match open {
             Some(open) => open,
@@ -263,9 +263,9 @@ impl HttpClient {
             let sent = sent
                 .map_err(|_| self.no_response_error(format!("no response within {} s", within.as_secs())))?;
             match sent {
-                Ok(answer) => {
-                    self.open = Some(open);
-                    return Ok(answer.map(|body| Body::new(body, self.route.limits)));
+                Ok(response) => {
+                    self.connection = Some(open);
+                    return Ok(response.map(|body| Body::new(body, self.route.limits)));
                 }
                 Err(mut error) => match error.take_message() {
                     Some(unsent) if !is_new => {
@@ -284,7 +284,7 @@ impl HttpClient {
 
     fn no_response_error(&self, why: String) -> HttpError {
         let server = self.route.url.authority();
-        HttpError::NoAnswer { server, why }
+        HttpError::NoResponse { server, why }
     }
 
     /// Adds the route-specific parts: the path prefix, the `Host` header unless the caller set it, and what a proxy
@@ -299,11 +299,11 @@ impl HttpClient {
             Some(_) => format!("http://{}{target}", url.host_header()),
             None => target,
         };
-        let wrong = || HttpError::NotUrl(target.clone());
+        let wrong = || HttpError::InvalidUrl(target.clone());
         head.uri = target.parse().map_err(|_| wrong())?;
         let host = HeaderValue::try_from(url.host_header()).map_err(|_| wrong())?;
         head.headers.entry(HOST).or_insert(host);
-        if let Some(login) = proxy.and_then(|proxy| proxy.login.as_ref()) {
+        if let Some(login) = proxy.and_then(|proxy| proxy.credentials.as_ref()) {
             let name = http::header::PROXY_AUTHORIZATION;
             head.headers.insert(name, login.basic_auth_header());
         }

@@ -24,7 +24,7 @@ pub struct ImplicitNamespaces {
     /// IDs of the namespaces.
     pub ids: BTreeSet<String>,
     /// Reason why the list may be incomplete.
-    pub gap: Option<String>,
+    pub incomplete_reason: Option<String>,
 }
 
 /// Namespace IDs, with `public` for the default namespace.
@@ -57,19 +57,19 @@ impl Client {
             let of_configs = self.collect_config_namespaces(created, &mut ids).await;
             vec![of_configs, self.collect_service_namespaces(&mut ids).await]
         };
-        let mut gap = None;
+        let mut incomplete_reason = None;
         for error in searches.into_iter().filter_map(Result::err) {
             if let ClientError::Unreachable(_) = error {
                 return Err(error);
             }
-            gap = Some(error.to_string());
+            incomplete_reason = Some(error.to_string());
         }
         let mut ids = ids.0;
         for one in created {
             ids.remove(&one.id);
         }
         ids.remove("public");
-        Ok(ImplicitNamespaces { ids, gap })
+        Ok(ImplicitNamespaces { ids, incomplete_reason })
     }
 
     async fn collect_rnacos_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
@@ -117,7 +117,7 @@ impl Client {
     }
 
     async fn collect_service_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
-        if self.is_old {
+        if self.is_v1_only {
             return self.collect_namespaces_from_service_names(ids).await;
         }
         // Nacos 3 reports registrations only per client.
@@ -164,12 +164,12 @@ impl Client {
     /// Finds the namespaces that contain services, through a route that lists service names across
     /// namespaces.
     async fn collect_namespaces_from_service_names(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
-        let answer = self
+        let response = self
             .request_v1_json(Method::GET, "/v1/ns/service/names", &[])
             .await?;
         let all = ["services", "META-INF/services"]
             .iter()
-            .find_map(|name| answer.get(name)?.as_object());
+            .find_map(|name| response.get(name)?.as_object());
         for (id, names) in all.into_iter().flatten() {
             if names.as_array().is_some_and(|names| !names.is_empty()) {
                 ids.add(id)?;

@@ -100,8 +100,8 @@ impl From<HttpError> for ClientError {
 }
 
 /// The error for a failure on a gRPC connection.
-fn grpc_connection_error(why: &dyn std::fmt::Display) -> ClientError {
-    ClientError::Unreachable(format!("gRPC connection failed: {why}"))
+fn grpc_connection_error(reason: &dyn std::fmt::Display) -> ClientError {
+    ClientError::Unreachable(format!("gRPC connection failed: {reason}"))
 }
 
 /// Result of a request.
@@ -116,9 +116,9 @@ pub type Key<'a> = (&'a str, &'a str, &'a str);
 pub struct Client {
     transport: Transport,
     /// Whether the server only supports API v1.
-    is_old: bool,
+    is_v1_only: bool,
     /// Whether the server has responded to an API v3 request.
-    is_modern: bool,
+    supports_v3: bool,
     /// Time and cause of the last failed gRPC connection for an encrypted config.
     grpc_failure: Option<(Instant, ClientError)>,
 }
@@ -128,8 +128,8 @@ impl Client {
     pub fn new(transport: Transport) -> Client {
         Client {
             transport,
-            is_old: false,
-            is_modern: false,
+            is_v1_only: false,
+            supports_v3: false,
             grpc_failure: None,
         }
     }
@@ -142,7 +142,7 @@ impl Client {
     /// Creates a client for a server that only supports API v1.
     pub fn new_v1_only(transport: Transport) -> Client {
         Client {
-            is_old: true,
+            is_v1_only: true,
             ..Client::new(transport)
         }
     }
@@ -158,7 +158,7 @@ impl Client {
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
         self.send_v3_request(ApiRequest {
-            verb: &verb,
+            method: &verb,
             path,
             params,
             headers: &[],
@@ -167,25 +167,25 @@ impl Client {
     }
 
     async fn send_v3_request(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
-        let answer = self.fetch_v3_data(asked).await?;
-        if answer.is_none() && self.is_modern {
-            let why = format!(
+        let response = self.fetch_v3_data(asked).await?;
+        if response.is_none() && self.supports_v3 {
+            let reason = format!(
                 "the server does not support this operation: it has no endpoint {}",
                 asked.path
             );
-            return Err(ClientError::Refused(why));
+            return Err(ClientError::Refused(reason));
         }
-        self.is_old = answer.is_none();
-        Ok(answer)
+        self.is_v1_only = response.is_none();
+        Ok(response)
     }
 
     /// The data of an API v3 response. `None` if the server does not have the route.
     async fn fetch_v3_data(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
-        let answer = self.transport.send_api_request(asked).await?;
-        self.parse_v3_data(&answer)
+        let response = self.transport.send_api_request(asked).await?;
+        self.parse_v3_data(&response)
             .map_err(|error| error_responses::explain_oversized_form(error, asked.params))
     }
 
@@ -199,11 +199,11 @@ impl Client {
         params: &[(&str, &str)],
         body: impl Into<Bytes>,
     ) -> Result<Value> {
-        let answer = self
+        let response = self
             .transport
             .request_with_body(path, params, "application/json", &body.into())
             .await?;
-        self.parse_v3_data(&answer)?.ok_or_else(unsupported_error)
+        self.parse_v3_data(&response)?.ok_or_else(unsupported_error)
     }
 
     /// Uploads a file as the field `file` of a form.
@@ -225,30 +225,30 @@ impl Client {
         let tail = format!("\r\n--{BOUNDARY}--\r\n");
         let body = Bytes::from([head.as_bytes(), file, tail.as_bytes()].concat());
         let kind = format!("multipart/form-data; boundary={BOUNDARY}");
-        let answer = self
+        let response = self
             .transport
             .request_with_body(path, params, &kind, &body)
             .await?;
-        self.parse_v3_data(&answer)?.ok_or_else(unsupported_error)
+        self.parse_v3_data(&response)?.ok_or_else(unsupported_error)
     }
 
-    fn parse_v3_data(&mut self, answer: &HttpResponse) -> Result<Option<Value>> {
-        let mut body = serde_json::from_slice::<Value>(&answer.body).ok();
+    fn parse_v3_data(&mut self, response: &HttpResponse) -> Result<Option<Value>> {
+        let mut body = serde_json::from_slice::<Value>(&response.body).ok();
         let code = body
             .as_ref()
             .and_then(|body| body.get("code"))
             .and_then(Value::as_i64);
         let Some((body, code)) = body.as_mut().zip(code) else {
-            if answer.status.as_u16() == 404 {
+            if response.status.as_u16() == 404 {
                 return Ok(None);
             }
-            return Err(error_responses::error_from_response(answer));
+            return Err(error_responses::error_from_response(response));
         };
-        self.is_modern = true;
-        if answer.status.is_success() && code == 0 {
+        self.supports_v3 = true;
+        if response.status.is_success() && code == 0 {
             return Ok(Some(body.get_mut("data").map(Value::take).unwrap_or_default()));
         }
-        Err(error_responses::error_from_v3_code(answer, code, body))
+        Err(error_responses::error_from_v3_code(response, code, body))
     }
 
     /// Sends a request with API v1.
@@ -262,7 +262,7 @@ impl Client {
         params: &[(&str, &str)],
     ) -> Result<HttpResponse> {
         self.send_v1_request(ApiRequest {
-            verb: &verb,
+            method: &verb,
             path,
             params,
             headers: &[],
@@ -271,19 +271,19 @@ impl Client {
     }
 
     async fn send_v1_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
-        let answer = self.transport.send_api_request(asked).await?;
-        if answer.status.is_success() {
-            return Ok(answer);
+        let response = self.transport.send_api_request(asked).await?;
+        if response.status.is_success() {
+            return Ok(response);
         }
         Err(error_responses::explain_oversized_form(
-            error_responses::error_from_response(&answer),
+            error_responses::error_from_response(&response),
             asked.params,
         ))
     }
 
     async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
-        let answer = self.request_v1(verb, path, params).await?;
-        serde_json::from_slice(&answer.body).map_err(|error| {
+        let response = self.request_v1(verb, path, params).await?;
+        serde_json::from_slice(&response.body).map_err(|error| {
             ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
         })
     }
@@ -312,7 +312,7 @@ impl Client {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(answer) => Err(error_responses::error_from_response(&answer)),
+            Err(response) => Err(error_responses::error_from_response(&response)),
         }
     }
 
@@ -326,25 +326,25 @@ impl Client {
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Value> {
-        let answer = self.request_extension_if_supported(verb, path, params).await?;
-        answer.ok_or_else(unsupported_error)
+        let response = self.request_extension_if_supported(verb, path, params).await?;
+        response.ok_or_else(unsupported_error)
     }
 
     /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the
     /// rest of API v3.
     async fn request_extension_if_supported(
         &mut self,
-        verb: Method,
+        method: Method,
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
-        let verb = &verb;
+        let method = &method;
         let headers = &[];
         self.fetch_v3_data(ApiRequest {
-            verb,
+            method,
             path,
             params,
             headers,
@@ -361,10 +361,10 @@ impl Client {
         for number in 1_u64.. {
             let number = number.to_string();
             let page = [("pageNo", number.as_str()), ("pageSize", "500")];
-            let answer = self
+            let response = self
                 .request_extension(Method::GET, path, &[params, &page].concat())
                 .await?;
-            let (mut items, total) = page_rows_and_total(&answer);
+            let (mut items, total) = page_rows_and_total(&response);
             let is_last = items.is_empty();
             found.append(&mut items);
             if is_last || found.len() as u64 >= total {

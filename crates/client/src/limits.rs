@@ -29,7 +29,7 @@ pub struct ServerInfo {
     /// Server version.
     pub version: String,
     /// Whether applications must log in. Nacos 1 does not report this; see [`Client::requires_login`].
-    pub has_logins: bool,
+    pub auth_enabled: bool,
     /// Database type, such as `mysql` or `derby`.
     pub database: String,
 }
@@ -65,7 +65,7 @@ impl Limits {
     ///
     /// # Errors
     /// The reason why the server would reject the config.
-    pub fn check(&self, content: &str, attributes: &Attributes) -> std::result::Result<(), String> {
+    pub fn check_config(&self, content: &str, attributes: &Attributes) -> std::result::Result<(), String> {
         if let Some(max) = self.content_bytes.filter(|max| content.len() > *max) {
             return Err(format!(
                 "the content is {} bytes, which exceeds the server's limit of {max}",
@@ -92,7 +92,7 @@ impl Limits {
             app_name: app,
             encrypted_data_key: encrypted_data_key.as_deref().unwrap_or_default(),
         };
-        validate::attributes(&given, self.attributes).map_err(|why| why.to_string())
+        validate::attributes(&given, self.attributes).map_err(|reason| reason.to_string())
     }
 
     /// Checks a change message.
@@ -124,23 +124,23 @@ impl Client {
         namespace: &str,
         configs: &[(&str, &str)],
     ) -> Result<Vec<(String, String)>> {
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for some in configs.chunks(PERMISSION_CHECK_BATCH) {
             let some = serde_json::json!(some).to_string();
             let params = [("namespaceId", namespace), ("configs", some.as_str())];
-            let answer = self
+            let response = self
                 .request_extension_if_supported(Method::POST, "/v3/admin/cs/config/rights", &params)
                 .await;
-            match answer {
-                Ok(Some(answer)) => {
-                    refused.extend(serde_json::from_value::<Vec<_>>(answer).unwrap_or_default())
+            match response {
+                Ok(Some(response)) => {
+                    rejected.extend(serde_json::from_value::<Vec<_>>(response).unwrap_or_default())
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 // The server is Nacos, or an older rnacos version without this route.
                 Ok(None) | Err(_) => break,
             }
         }
-        Ok(refused)
+        Ok(rejected)
     }
 
     /// Whether the server accepts the data key of a client-encrypted config over HTTP. Call this after another request,
@@ -153,7 +153,7 @@ impl Client {
     }
 
     pub(super) async fn data_key_transport(&mut self) -> Result<DataKeyTransport> {
-        if !self.is_old {
+        if !self.is_v1_only {
             return Ok(DataKeyTransport::Http);
         }
         let about = self.server_info().await?;
@@ -174,7 +174,7 @@ impl Client {
         let state = self.fetch_server_state().await?;
         Ok(ServerInfo {
             version: first_field_as_string(&state, &["version"]),
-            has_logins: first_field_as_string(&state, &["auth_enabled"]) == "true",
+            auth_enabled: first_field_as_string(&state, &["auth_enabled"]) == "true",
             database: first_field_as_string(&state, &["datasource_platform"]),
         })
     }
@@ -185,7 +185,7 @@ impl Client {
     /// The server does not respond.
     pub async fn requires_login(&self) -> Result<bool> {
         let mut without = self.clone();
-        (without.transport.login, without.transport.token) = (Credentials::None, None);
+        (without.transport.credentials, without.transport.token) = (Credentials::None, None);
         match without.config_count("public").await {
             Err(error @ ClientError::Unreachable(_)) => Err(error),
             counted => Ok(matches!(counted, Err(ClientError::NotAllowed(_)))),
@@ -209,7 +209,7 @@ impl Client {
             } else {
                 &validate::COPY_LIMITS
             },
-            message: (!self.is_old).then_some(CHANGE_MESSAGE_CHARS_MAX),
+            message: (!self.is_v1_only).then_some(CHANGE_MESSAGE_CHARS_MAX),
         })
     }
 

@@ -65,14 +65,14 @@ impl From<CompactListRow> for ListedConfig {
 }
 
 fn read_md5<'de, D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Option<Md5Hex>, D::Error> {
-    <&str>::deserialize(deserializer).map(md5_hex)
+    <&str>::deserialize(deserializer).map(parse_md5_hex)
 }
 
 fn write_md5<S: Serializer>(md5: &Option<Md5Hex>, serializer: S) -> std::result::Result<S::Ok, S::Error> {
     serializer.serialize_str(md5.as_ref().map_or("", Md5Hex::as_str))
 }
 
-fn md5_hex(text: &str) -> Option<Md5Hex> {
+fn parse_md5_hex(text: &str) -> Option<Md5Hex> {
     Md5::from_hex(text).map(|md5| md5.hex())
 }
 
@@ -108,7 +108,7 @@ impl Client {
         data_id: &str,
     ) -> Result<Vec<ListedConfig>> {
         let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
-        self.list((namespace, &group, &data_id), None).await
+        self.list_configs((namespace, &group, &data_id), None).await
     }
 
     /// Like [`Client::configs`], but case-insensitive on rnacos, for searches.
@@ -122,7 +122,7 @@ impl Client {
         data_id: &str,
     ) -> Result<Vec<ListedConfig>> {
         let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
-        self.list((namespace, &group, &data_id), Some("ignoreCase")).await
+        self.list_configs((namespace, &group, &data_id), Some("ignoreCase")).await
     }
 
     /// Number of configs of a namespace.
@@ -155,10 +155,10 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn configs_with_attributes(&mut self, namespace: &str) -> Result<Vec<ListedConfig>> {
-        self.list((namespace, "", ""), Some("attributes")).await
+        self.list_configs((namespace, "", ""), Some("attributes")).await
     }
 
-    async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<ListedConfig>> {
+    async fn list_configs(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<ListedConfig>> {
         if let Some(found) = self.fetch_compact_list(key, option).await? {
             return Ok(sort_and_dedup(found));
         }
@@ -193,18 +193,18 @@ impl Client {
         page: &[(&'static str, &str)],
     ) -> Result<(Vec<Value>, u64)> {
         let params = [&v3_config_params(key)[..], page].concat();
-        let answer = match self
+        let response = match self
             .request_v3(Method::GET, "/v3/admin/cs/config/list", &params)
             .await?
         {
-            Some(answer) => answer,
+            Some(response) => response,
             None => {
                 let params = [&v1_config_params(key)[..], page].concat();
                 self.request_v1_json(Method::GET, "/v1/cs/configs", &params)
                     .await?
             }
         };
-        Ok(page_rows_and_total(&answer))
+        Ok(page_rows_and_total(&response))
     }
 
     /// All configs of a namespace, unsorted. `None` if the server is not rnacos or rejects the request; other requests
@@ -214,7 +214,7 @@ impl Client {
         key: Key<'_>,
         option: Option<&'static str>,
     ) -> Result<Option<Vec<ListedConfig>>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
         let path = "/v3/admin/cs/config/names";
@@ -246,7 +246,7 @@ fn parse_listed_config(row: &Value) -> ListedConfig {
     ListedConfig {
         group: first_field_as_string(row, &["groupName", "group"]).into(),
         data_id: first_field_as_string(row, &["dataId"]).into(),
-        md5: md5_hex(&first_field_as_string(row, &["md5"]))
+        md5: parse_md5_hex(&first_field_as_string(row, &["md5"]))
             .or_else(|| Some(Md5::of(content?.as_bytes()).hex())),
         kind: first_field_as_string(row, &["type"]).into(),
         attributes: None,

@@ -27,16 +27,16 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn namespaces(&mut self) -> Result<Vec<Namespace>> {
-        let answer = match self
+        let response = match self
             .request_v3(Method::GET, "/v3/admin/core/namespace/list", &[])
             .await?
         {
-            Some(answer) => answer,
+            Some(response) => response,
             None => {
-                let answer = self
+                let response = self
                     .request_v1_json(Method::GET, "/v1/console/namespaces", &[])
                     .await?;
-                answer.get("data").cloned().unwrap_or_default()
+                response.get("data").cloned().unwrap_or_default()
             }
         };
         let namespace = |row: &Value| Namespace {
@@ -48,7 +48,7 @@ impl Client {
             description: first_field_as_string(row, &["namespaceDesc"]),
             configs: first_field_as_string(row, &["configCount"]),
         };
-        Ok(answer
+        Ok(response
             .as_array()
             .map(|rows| rows.iter().map(namespace).collect())
             .unwrap_or_default())

@@ -30,7 +30,7 @@ impl GrpcChannel {
         match self.0 {}
     }
 
-    pub(super) async fn stream(
+    pub(super) async fn run_stream(
         self,
         _waiting: mpsc::Receiver<Bytes>,
         _pushes: &mpsc::Sender<Result<Payload>>,

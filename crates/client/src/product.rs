@@ -33,7 +33,7 @@ impl Client {
         Ok(match version.split('.').next() {
             Some("0") => Product::Own,
             Some("1") => Product::Nacos1,
-            Some("") if self.is_old => Product::RNacos,
+            Some("") if self.is_v1_only => Product::RNacos,
             _ => Product::Nacos,
         })
     }

@@ -491,10 +491,10 @@ impl Client {
         // instance without metadata.
         let data = (one.enabled || product == Product::RNacos).then_some(("beat", beat.as_str()));
         let params = [&params[..], data.as_slice()].concat();
-        let answer = self
+        let response = self
             .request_v1_json(Method::PUT, "/v1/ns/instance/beat", &params)
             .await?;
-        Ok(answer.get("code").and_then(Value::as_i64) != Some(UNKNOWN_INSTANCE_CODE))
+        Ok(response.get("code").and_then(Value::as_i64) != Some(UNKNOWN_INSTANCE_CODE))
     }
 
     /// Address, name and SDK of the applications that are connected over gRPC to the responding node. Empty if the

@@ -139,12 +139,12 @@ impl Client {
             change
         });
         let body = release_request_body("changes", changes.collect(), reason, route);
-        let mut answer = self.post_release(release_route_path(route), &body).await?;
-        if answer.is_none() && route.becomes_proposal() && !route.is_dry_run {
+        let mut response = self.post_release(release_route_path(route), &body).await?;
+        if response.is_none() && route.becomes_proposal() && !route.is_dry_run {
             // Version 0.3 accepts proposals in the same format.
-            answer = self.post_release("/v3/console/rnacos/proposals", &body).await?;
+            response = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
-        answer.map(parse_release_response).transpose()
+        response.map(parse_release_response).transpose()
     }
 
     /// Reverts releases, in one namespace or in all. `None` if the server does not support releases.
@@ -162,30 +162,30 @@ impl Client {
             UndoTarget::Ids(ids) => json!({"namespaceId": namespace, "releases": ids}),
             UndoTarget::Reason(reason) => json!({"namespaceId": namespace, "reason": reason}),
         };
-        let answer = self
+        let response = self
             .post_release(
                 release_route_path(route),
                 &release_request_body("undo", undo, reason, route),
             )
             .await?;
-        answer
-            .filter(|answer| !answer.is_null())
+        response
+            .filter(|response| !response.is_null())
             .map(parse_release_response)
             .transpose()
     }
 
     async fn post_release(&mut self, path: &str, body: &bytes::Bytes) -> Result<Option<Value>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
-        let answer = self
+        let response = self
             .transport
             .request_with_body(path, &[], "application/json", body)
             .await?;
-        if is_route_unsupported(&answer) {
+        if is_route_unsupported(&response) {
             return Ok(None);
         }
-        self.parse_v3_data(&answer)
+        self.parse_v3_data(&response)
     }
 }
 
@@ -207,7 +207,7 @@ fn release_request_body(
     Value::from_iter(fields).to_string().into()
 }
 
-fn parse_release_response<Answer: serde::de::DeserializeOwned>(answer: Value) -> Result<Answer> {
-    serde_json::from_value(answer)
+fn parse_release_response<Answer: serde::de::DeserializeOwned>(response: Value) -> Result<Answer> {
+    serde_json::from_value(response)
         .map_err(|error| ClientError::Refused(format!("failed to parse the server's response: {error}")))
 }

@@ -52,7 +52,7 @@ impl Client {
             resource_identity_params(kind, namespace, ""),
         );
         let asked = ApiRequest {
-            verb: &Method::GET,
+            method: &Method::GET,
             path: &list,
             params: &[namespace, ("pageNo", "1"), ("pageSize", "1")],
             headers: &[],
@@ -62,7 +62,7 @@ impl Client {
             StatusCode::GONE,
             StatusCode::NOT_IMPLEMENTED,
         ];
-        if self.is_old || lacking.contains(&self.transport.send_api_request(asked).await?.status) {
+        if self.is_v1_only || lacking.contains(&self.transport.send_api_request(asked).await?.status) {
             return Ok(None);
         }
         let rows = self.extension_list(&list, &[namespace]).await?;
@@ -160,7 +160,7 @@ impl Client {
             template: first_field_as_string(&found, &["template"]),
             variables: variables.unwrap_or_default(),
         };
-        prompt.write().map_err(invalid_json_error)
+        prompt.to_json().map_err(invalid_json_error)
     }
 
     /// Downloads the zip file of a skill.
@@ -168,8 +168,8 @@ impl Client {
     /// # Errors
     /// The file is too large, or the server rejects the request or does not respond.
     pub async fn download_skill_zip(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
-        let (mut answer, mut packed) = (self.stream(path, params).await?, Vec::new());
-        while let Some(part) = answer.next().await? {
+        let (mut response, mut packed) = (self.stream(path, params).await?, Vec::new());
+        while let Some(part) = response.next().await? {
             packed.extend_from_slice(&part);
             if packed.len() > skill::ZIP_BYTES_MAX {
                 return Err(ClientError::Refused(skill::InvalidSkill::TooLarge.to_string()));
@@ -202,7 +202,7 @@ impl Client {
                 .await
                 .map(drop);
         }
-        let prompt = Prompt::read(&copy.content).map_err(invalid_json_error)?;
+        let prompt = Prompt::from_json(&copy.content).map_err(invalid_json_error)?;
         let variables = serde_json::to_string(&prompt.variables).map_err(invalid_json_error)?;
         let params = [
             version[0],

@@ -179,7 +179,7 @@ impl Client {
             Ok(found) => Ok(Some(ServiceSettings::from_api_json(&found))),
             Err(ClientError::NotFound(_)) => Ok(None),
             // Nacos 1 responds with status 500.
-            Err(ClientError::Refused(why)) if why.ends_with("is not found!") => Ok(None),
+            Err(ClientError::Refused(reason)) if reason.ends_with("is not found!") => Ok(None),
             Err(error) => Err(error),
         }
     }

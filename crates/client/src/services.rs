@@ -103,14 +103,14 @@ impl Client {
         // Nacos treats the pattern as a regular expression, in which `$` or `(` are not literals.
         let is_word = |character: char| character.is_alphanumeric() || "_-:.".contains(character);
         if pattern.chars().all(is_word) || self.is_rnacos().await? {
-            return self.listed_services(namespace, pattern).await;
+            return self.fetch_service_list(namespace, pattern).await;
         }
-        let mut found = self.listed_services(namespace, "").await?;
+        let mut found = self.fetch_service_list(namespace, "").await?;
         found.retain(|service| matches_wildcards(&service.name, pattern));
         Ok(found)
     }
 
-    async fn listed_services(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
+    async fn fetch_service_list(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -121,17 +121,17 @@ impl Client {
             ];
             let wanted = vec![("serviceNameParam", pattern), ("ignoreCase", "true")];
             let modern = [page.to_vec(), wanted].concat();
-            let answer = match self
+            let response = match self
                 .request_v3(Method::GET, "/v3/admin/ns/service/list", &modern)
                 .await?
             {
-                Some(answer) => answer,
+                Some(response) => response,
                 None => {
                     self.request_v1_json(Method::GET, "/v1/ns/catalog/services", &modern)
                         .await?
                 }
             };
-            let (items, total) = page_rows_and_total(&answer);
+            let (items, total) = page_rows_and_total(&response);
             found.extend(items.iter().map(|row| Service {
                 group: first_field_as_string(row, &["groupName"]),
                 name: first_field_as_string(row, &["name"]),
@@ -151,12 +151,12 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn instances(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
-        let Some(clusters) = self.clusters(key).await? else {
+        let Some(clusters) = self.cluster_names(key).await? else {
             // r-nacos: this is the list for applications, which omits disabled instances.
-            let answer = self
+            let response = self
                 .request_v1_json(Method::GET, "/v1/ns/instance/list", &service_params(key))
                 .await?;
-            return Ok(instances(answer.get("hosts").cloned().unwrap_or_default()));
+            return Ok(parse_instances(response.get("hosts").cloned().unwrap_or_default()));
         };
         let mut found: Vec<Instance> = Vec::new();
         for cluster in clusters {
@@ -176,10 +176,10 @@ impl Client {
 
     /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server
     /// does not report them.
-    async fn clusters(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
+    async fn cluster_names(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
         match self.service_settings(key).await {
             Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
-            Ok(None) | Err(ClientError::Refused(_)) if self.is_old => Ok(None),
+            Ok(None) | Err(ClientError::Refused(_)) if self.is_v1_only => Ok(None),
             Ok(None) => Ok(Some(Vec::new())),
             // During startup, a server knows the persistent instances before it knows all clusters. Without a cluster
             // name, rnacos lists all instances or reports why it cannot. Nacos 3 would list only the cluster DEFAULT.
@@ -204,16 +204,16 @@ impl Client {
             let modern = self
                 .request_v3(Method::GET, "/v3/admin/ns/instance/list", &params)
                 .await?;
-            let answer = match modern {
+            let response = match modern {
                 // API v3 does not paginate this list.
-                Some(Value::Array(rows)) => return Ok(instances(Value::Array(rows))),
+                Some(Value::Array(rows)) => return Ok(parse_instances(Value::Array(rows))),
                 Some(page) => page,
                 None => {
                     self.request_v1_json(Method::GET, "/v1/ns/catalog/instances", &params)
                         .await?
                 }
             };
-            let (items, total) = page_rows_and_total(&answer);
+            let (items, total) = page_rows_and_total(&response);
             let is_last = items.is_empty();
             found.extend(items.iter().map(parse_instance));
             if is_last || found.len() as u64 >= total {
@@ -357,7 +357,7 @@ fn matches_wildcards(name: &str, pattern: &str) -> bool {
     rest.is_some()
 }
 
-fn instances(rows: Value) -> Vec<Instance> {
+fn parse_instances(rows: Value) -> Vec<Instance> {
     let rows = rows.as_array().cloned().unwrap_or_default();
     rows.iter().map(parse_instance).collect()
 }

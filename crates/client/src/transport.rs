@@ -30,7 +30,7 @@ pub enum Credentials {
     Token(String),
     /// No credentials at first. If a request is rejected, the function obtains a token through the data directory of a
     /// node on this machine.
-    Machine(PathBuf, fn(&Path) -> Option<String>),
+    LocalCli(PathBuf, fn(&Path) -> Option<String>),
 }
 
 /// Read consistency level. Other products ignore the parameter that requests it.
@@ -63,7 +63,7 @@ impl ReadConsistency {
 /// A request to the Nacos HTTP API.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ApiRequest<'a> {
-    pub(super) verb: &'a Method,
+    pub(super) method: &'a Method,
     pub(super) path: &'a str,
     pub(super) params: &'a [(&'a str, &'a str)],
     pub(super) headers: &'a [(&'static str, &'a str)],
@@ -120,14 +120,14 @@ pub struct Transport {
     /// The gRPC port, if it is not the HTTP port + 1000.
     #[cfg(feature = "grpc")]
     pub(super) grpc_port: Option<u16>,
-    pub(super) login: Credentials,
+    pub(super) credentials: Credentials,
     /// The access token from the login.
     pub(super) token: Option<String>,
     /// Time of the last login.
     logged_in: Instant,
     /// Callback for the server's warnings.
     on_warning: fn(&str),
-    reads: ReadConsistency,
+    read_consistency: ReadConsistency,
 }
 
 impl Transport {
@@ -152,27 +152,27 @@ impl Transport {
     ///
     /// # Errors
     /// A TLS file is unreadable or invalid.
-    pub fn with_route(mut route: Route, login: Credentials) -> Result<Transport> {
+    pub fn with_route(mut route: Route, credentials: Credentials) -> Result<Transport> {
         if route.url.prefix.is_empty() {
             "/nacos".clone_into(&mut route.url.prefix);
         }
-        let login = match (login, &route.url.login) {
-            (Credentials::None | Credentials::Machine(..), Some(in_url)) => {
+        let credentials = match (credentials, &route.url.credentials) {
+            (Credentials::None | Credentials::LocalCli(..), Some(in_url)) => {
                 let (name, password) = in_url.name_and_password();
                 Credentials::Password(name, vec![password])
             }
-            (login, _) => login,
+            (credentials, _) => credentials,
         };
         let http = HttpClient::new(route)?;
         Ok(Transport {
             #[cfg(feature = "grpc")]
             grpc_port: None,
             http,
-            login,
+            credentials,
             token: None,
             logged_in: Instant::now(),
             on_warning: |_| {},
-            reads: ReadConsistency::Default,
+            read_consistency: ReadConsistency::Default,
         })
     }
 
@@ -184,7 +184,7 @@ impl Transport {
 
     /// Sets the read consistency level.
     pub fn with_read_consistency(mut self, reads: ReadConsistency) -> Transport {
-        self.reads = reads;
+        self.read_consistency = reads;
         self
     }
 
@@ -200,12 +200,12 @@ impl Transport {
     /// [`ClientError::Unreachable`]. An error status is returned as a normal response.
     pub(super) async fn send_api_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         self.log_in().await?;
-        let answer = self.request_without_login(asked).await?;
-        if self.prepare_retry(answer.status) {
+        let response = self.request_without_login(asked).await?;
+        if self.prepare_retry(response.status) {
             self.log_in().await?;
             return self.request_without_login(asked).await;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Sends a request with a body of this content type and reads the complete response.
@@ -220,12 +220,12 @@ impl Transport {
         body: &Bytes,
     ) -> Result<HttpResponse> {
         self.log_in().await?;
-        let answer = self.post_body(path, params, content_type, body).await?;
-        if self.prepare_retry(answer.status) {
+        let response = self.post_body(path, params, content_type, body).await?;
+        if self.prepare_retry(response.status) {
             self.log_in().await?;
             return self.post_body(path, params, content_type, body).await;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn post_body(
@@ -244,11 +244,11 @@ impl Transport {
     }
 
     async fn request_without_login(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
-        let answer = read_response(self.send(asked).await?).await?;
-        if let Some(warning) = answer.headers.get("x-rnacos-warning") {
+        let response = read_response(self.send(asked).await?).await?;
+        if let Some(warning) = response.headers.get("x-rnacos-warning") {
             (self.on_warning)(&percent_decode(warning.as_bytes()).decode_utf8_lossy());
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Sends a request and returns the body as a stream. An error response is read completely.
@@ -262,37 +262,37 @@ impl Transport {
     ) -> Result<std::result::Result<StreamedResponse, HttpResponse>> {
         self.log_in().await?;
         let asked = ApiRequest {
-            verb: &Method::GET,
+            method: &Method::GET,
             path,
             params,
             headers: &[],
         };
-        let mut answer = self.send(asked).await?;
-        if self.prepare_retry(answer.status()) {
-            read_response(answer).await?;
+        let mut response = self.send(asked).await?;
+        if self.prepare_retry(response.status()) {
+            read_response(response).await?;
             self.log_in().await?;
-            answer = self.send(asked).await?;
+            response = self.send(asked).await?;
         }
-        if answer.status().is_success() {
-            let (head, body) = answer.into_parts();
+        if response.status().is_success() {
+            let (head, body) = response.into_parts();
             let headers = head.headers;
             return Ok(Ok(StreamedResponse { headers, body }));
         }
-        read_response(answer).await.map(Err)
+        read_response(response).await.map(Err)
     }
 
     /// After a rejection, discards a token that may have expired, or tries to obtain one through the data directory.
     /// Returns whether the request can be retried.
     fn prepare_retry(&mut self, status: StatusCode) -> bool {
         let is_unknown = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status);
-        match &self.login {
+        match &self.credentials {
             Credentials::None | Credentials::Token(_) => false,
             Credentials::Password(..) => {
                 let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_ASSUMED_EXPIRY_AGE;
                 is_old && self.token.take().is_some()
             }
             // A node that has just started has not loaded its users yet, and reports that it is unavailable.
-            Credentials::Machine(dir, token_of)
+            Credentials::LocalCli(dir, token_of)
                 if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE =>
             {
                 // Replace an existing token too: a node restart invalidates it.
@@ -300,7 +300,7 @@ impl Transport {
                 self.token = token_of(dir);
                 self.token.is_some() && self.token != before
             }
-            Credentials::Machine(..) => false,
+            Credentials::LocalCli(..) => false,
         }
     }
 
@@ -309,8 +309,8 @@ impl Transport {
         if self.token.is_some() {
             return Ok(());
         }
-        let (name, passwords) = match &self.login {
-            Credentials::None | Credentials::Machine(..) => return Ok(()),
+        let (name, passwords) = match &self.credentials {
+            Credentials::None | Credentials::LocalCli(..) => return Ok(()),
             Credentials::Token(token) => {
                 self.token = Some(token.clone());
                 return Ok(());
@@ -331,24 +331,24 @@ impl Transport {
     async fn log_in_with_password(&mut self, name: &str, password: &str) -> Result<()> {
         let params = [("username", name), ("password", password)];
         let mut asked = ApiRequest {
-            verb: &Method::POST,
+            method: &Method::POST,
             path: "/v3/auth/user/login",
             params: &params,
             headers: &[],
         };
-        let mut answer = self.request_without_login(asked).await?;
-        if answer.status == StatusCode::NOT_FOUND {
+        let mut response = self.request_without_login(asked).await?;
+        if response.status == StatusCode::NOT_FOUND {
             asked.path = "/v1/auth/login";
-            answer = self.request_without_login(asked).await?;
+            response = self.request_without_login(asked).await?;
         }
-        let body: serde_json::Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+        let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap_or_default();
         let token = [body.get("accessToken"), body.pointer("/data/accessToken")];
         match token.into_iter().flatten().find_map(serde_json::Value::as_str) {
             Some(token) => self.token = Some(token.to_owned()),
             None => {
                 return Err(ClientError::NotAllowed(format!(
                     "failed to log in as {name}: {}",
-                    error_responses::login_failure_reason(&answer)
+                    error_responses::login_failure_reason(&response)
                 )));
             }
         }
@@ -356,26 +356,26 @@ impl Transport {
     }
 
     async fn send(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
-        let answer = self.send_once(asked).await?;
-        let may_be_stale = self.reads == ReadConsistency::PreferLinearizable && asked.verb == Method::GET;
-        if !may_be_stale || answer.status() != StatusCode::SERVICE_UNAVAILABLE {
-            return Ok(answer);
+        let response = self.send_once(asked).await?;
+        let may_be_stale = self.read_consistency == ReadConsistency::PreferLinearizable && asked.method == Method::GET;
+        if !may_be_stale || response.status() != StatusCode::SERVICE_UNAVAILABLE {
+            return Ok(response);
         }
-        let refusal = read_response(answer).await?;
-        self.reads = ReadConsistency::Local;
-        let answer = self.send_once(asked).await;
-        if answer
+        let rejection = read_response(response).await?;
+        self.read_consistency = ReadConsistency::Local;
+        let response = self.send_once(asked).await;
+        if response
             .as_ref()
-            .is_ok_and(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE)
+            .is_ok_and(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE)
         {
-            let why = error_responses::error_from_response(&refusal);
+            let reason = error_responses::error_from_response(&rejection);
             (self.on_warning)(&format!(
-                "warning: the data may be stale, because the node could not confirm it with a leader ({why})"
+                "warning: the data may be stale, because the node could not confirm it with a leader ({reason})"
             ));
         } else {
-            self.reads = ReadConsistency::PreferLinearizable;
+            self.read_consistency = ReadConsistency::PreferLinearizable;
         }
-        answer
+        response
     }
 
     async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
@@ -396,19 +396,19 @@ impl Transport {
 
     fn build_request(&self, asked: ApiRequest<'_>) -> http::Result<Request<Bytes>> {
         let ApiRequest {
-            verb,
+            method,
             path,
             params,
             headers,
         } = asked;
-        let is_form = *verb == Method::POST || *verb == Method::PUT;
+        let is_form = *method == Method::POST || *method == Method::PUT;
         let target = if is_form {
             path.to_owned()
         } else {
-            let consistency = self.reads.parameter().filter(|_| *verb == Method::GET);
+            let consistency = self.read_consistency.parameter().filter(|_| *method == Method::GET);
             with_query(path, &[params, consistency.as_slice()].concat())
         };
-        let mut request = self.with_token(Request::builder().method(verb).uri(target));
+        let mut request = self.with_token(Request::builder().method(method).uri(target));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -446,8 +446,8 @@ fn with_query(path: &str, params: &[(&str, &str)]) -> String {
     format!("{path}?{}", url_encode_params(params))
 }
 
-async fn read_response(answer: Response<Body>) -> Result<HttpResponse> {
-    let (head, body) = answer.into_parts();
+async fn read_response(response: Response<Body>) -> Result<HttpResponse> {
+    let (head, body) = response.into_parts();
     Ok(HttpResponse {
         status: head.status,
         headers: head.headers,

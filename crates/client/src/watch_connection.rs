@@ -18,7 +18,7 @@ use proto::nacos::remote::{
     Ack, ClientDetectionRequest, ClientDetectionResponse, ConnectResetRequest, ConnectionSetupRequest,
     HealthCheckRequest, ServerCheckRequest,
 };
-use proto::nacos::{Message, Payload, Response, SUCCESS, payload, request_payload};
+use proto::nacos::{Message, Payload, Response, SUCCESS, encode_payload, request_payload};
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -77,8 +77,8 @@ pub struct ConfigName {
 
 /// A gRPC connection that the server has registered and pushes notifications on.
 pub struct WatchConnection {
-    asker: RequestSender,
-    answers: mpsc::Sender<Bytes>,
+    sender: RequestSender,
+    acks: mpsc::Sender<Bytes>,
     pushes: mpsc::Receiver<Result<Payload>>,
     /// Runs the stream and the health checks. Aborted on drop.
     _task: JoinSet<()>,
@@ -87,7 +87,7 @@ pub struct WatchConnection {
 /// Sends requests on a registered connection. Requests can run concurrently.
 #[derive(Clone)]
 pub struct RequestSender {
-    calls: GrpcChannel,
+    channel: GrpcChannel,
     token: String,
 }
 
@@ -122,8 +122,8 @@ impl Client {
         program: &'static str,
         module: ConnectionModule,
     ) -> Result<WatchConnection> {
-        let (mut calls, token) = self.transport.connect_grpc().await?;
-        send_grpc_request(&mut calls, "", &ServerCheckRequest::default()).await?;
+        let (mut channel, token) = self.transport.connect_grpc().await?;
+        send_grpc_request(&mut channel, "", &ServerCheckRequest::default()).await?;
         let module = match module {
             ConnectionModule::Config => "config",
             ConnectionModule::Naming => "naming",
@@ -133,23 +133,23 @@ impl Client {
             labels: [("source".into(), "sdk".into()), ("module".into(), module.into())].into(),
             ..ConnectionSetupRequest::default()
         };
-        let (answers, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
-        let first = answers.send(request_payload(&setup, &[], "")).await;
+        let (acks, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
+        let first = acks.send(request_payload(&setup, &[], "")).await;
         first.map_err(|error| grpc_connection_error(&error))?;
         let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
-        let asker = RequestSender { calls, token };
-        let (mut task, checker) = (JoinSet::new(), asker.clone());
+        let sender = RequestSender { channel, token };
+        let (mut task, checker) = (JoinSet::new(), sender.clone());
         task.spawn(async move {
             let Err(ended) = tokio::select! {
-                ended = checker.calls.clone().stream(waiting, &received) => ended,
+                ended = checker.channel.clone().run_stream(waiting, &received) => ended,
                 ended = checker.run_health_checks() => ended,
             };
             // If the receiver is gone, the reason is not needed.
             drop(received.send(Err(ended)).await);
         });
         let mut listening = WatchConnection {
-            asker,
-            answers,
+            sender,
+            acks,
             pushes,
             _task: task,
         };
@@ -161,10 +161,10 @@ impl Client {
     ///
     /// # Errors
     /// The login failed.
-    pub async fn renew_login(&mut self, asker: &mut RequestSender) -> Result<()> {
+    pub async fn renew_login(&mut self, requester: &mut RequestSender) -> Result<()> {
         self.transport.token = None;
         self.transport.log_in().await?;
-        asker.token = self.transport.token.clone().unwrap_or_default();
+        requester.token = self.transport.token.clone().unwrap_or_default();
         Ok(())
     }
 }
@@ -173,7 +173,7 @@ impl WatchConnection {
     async fn wait_until_registered(&mut self) -> Result<()> {
         let mut cause = String::new();
         let known = async {
-            while let Err(error) = self.asker.send_grpc_request(&HealthCheckRequest::default()).await {
+            while let Err(error) = self.sender.send_grpc_request(&HealthCheckRequest::default()).await {
                 cause = format!(" ({error})");
                 tokio::time::sleep(REGISTRATION_POLL_INTERVAL).await;
             }
@@ -192,7 +192,7 @@ impl WatchConnection {
     /// # Errors
     /// The server rejects the request, or the connection fails.
     pub async fn watch_config(&mut self, key: Key<'_>, md5: &str) -> Result<bool> {
-        let changed = self.asker.watch_configs(&[(key, md5)]).await?;
+        let changed = self.sender.watch_configs(&[(key, md5)]).await?;
         Ok(!changed.is_empty())
     }
 
@@ -201,12 +201,12 @@ impl WatchConnection {
     /// # Errors
     /// The server rejects the request, or the connection fails.
     pub async fn watch_service(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
-        self.asker.watch_service(key).await
+        self.sender.watch_service(key).await
     }
 
     /// Returns a handle for sending requests while the connection waits for notifications.
     pub fn request_sender(&self) -> RequestSender {
-        self.asker.clone()
+        self.sender.clone()
     }
 
     /// Waits for the next notification.
@@ -261,9 +261,9 @@ impl WatchConnection {
 
     async fn acknowledge_push<'p, R: Response<'p> + Message>(&self, push: &'p Payload) -> Result<()> {
         let asked: Ack<'p> = push.read().map_err(|error| grpc_connection_error(&error))?;
-        let answer = payload(&R::ok().with_request_id(asked.request_id));
-        self.answers
-            .send(answer)
+        let response = encode_payload(&R::ok().with_request_id(asked.request_id));
+        self.acks
+            .send(response)
             .await
             .map_err(|error| grpc_connection_error(&error))
     }
@@ -288,10 +288,10 @@ impl RequestSender {
             config_listen_contexts: asked.collect(),
             ..ConfigBatchListenRequest::default()
         };
-        let answer = self.send_grpc_request(&asked).await?;
-        let answer: ConfigChangeBatchListenResponse<'_> =
-            answer.read().map_err(|error| grpc_connection_error(&error))?;
-        let changed = answer.changed_configs.into_iter().map(|config| ConfigName {
+        let response = self.send_grpc_request(&asked).await?;
+        let response: ConfigChangeBatchListenResponse<'_> =
+            response.read().map_err(|error| grpc_connection_error(&error))?;
+        let changed = response.changed_configs.into_iter().map(|config| ConfigName {
             namespace: config.tenant.into_owned(),
             group: config.group.into_owned(),
             data_id: config.data_id.into_owned(),
@@ -311,10 +311,10 @@ impl RequestSender {
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let answer = self.send_grpc_request(&asked).await?;
-        let answer: SubscribeServiceResponse<'_> =
-            answer.read().map_err(|error| grpc_connection_error(&error))?;
-        Ok(answer
+        let response = self.send_grpc_request(&asked).await?;
+        let response: SubscribeServiceResponse<'_> =
+            response.read().map_err(|error| grpc_connection_error(&error))?;
+        Ok(response
             .service_info
             .map(instances_from_service_info)
             .unwrap_or_default())
@@ -330,22 +330,22 @@ impl RequestSender {
     }
 
     pub(super) async fn send_grpc_request<M: Message>(&mut self, message: &M) -> Result<Payload> {
-        send_grpc_request(&mut self.calls, &self.token, message).await
+        send_grpc_request(&mut self.channel, &self.token, message).await
     }
 }
 
 /// Sends a request. A rejection is returned as an error.
 async fn send_grpc_request<M: Message>(calls: &mut GrpcChannel, token: &str, message: &M) -> Result<Payload> {
     let request = request_payload(message, &[("accessToken", token)], "");
-    let answer = calls.request(request).await?;
-    let ack: Ack<'_> = answer.read().map_err(|error| grpc_connection_error(&error))?;
+    let response = calls.request(request).await?;
+    let ack: Ack<'_> = response.read().map_err(|error| grpc_connection_error(&error))?;
     if ack.result_code == SUCCESS {
-        return Ok(answer);
+        return Ok(response);
     }
-    let why = ack.message.unwrap_or_default().into_owned();
+    let reason = ack.message.unwrap_or_default().into_owned();
     Err(match ack.error_code {
-        401 | 403 => ClientError::NotAllowed(why),
-        _ => ClientError::Refused(why),
+        401 | 403 => ClientError::NotAllowed(reason),
+        _ => ClientError::Refused(reason),
     })
 }
 

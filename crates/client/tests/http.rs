@@ -48,8 +48,8 @@ async fn serve_connection(socket: impl AsyncRead + AsyncWrite + Unpin, answer: i
     }
 }
 
-/// Starts a server that responds to each request with `answer`. Returns its address and its connection count.
-async fn start_test_server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
+/// Starts a server that responds to each request with `response`. Returns its address and its connection count.
+async fn start_test_server(response: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = listener.local_addr().expect("an address");
     let count = Arc::new(AtomicUsize::new(0));
@@ -57,7 +57,7 @@ async fn start_test_server(answer: fn(&str) -> String) -> (SocketAddr, Arc<Atomi
     tokio::task::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             counted.fetch_add(1, Relaxed);
-            tokio::task::spawn(serve_connection(socket, answer));
+            tokio::task::spawn(serve_connection(socket, response));
         }
     });
     (at, count)
@@ -104,11 +104,11 @@ async fn prefix_and_host_are_added_and_redirects_not_followed() {
         "HTTP/1.1 302 Found\r\nlocation: http://169.254.169.254/\r\ncontent-length: 0\r\n\r\n".to_owned()
     })
     .await;
-    let answer = HttpClient::new(route(at))
+    let response = HttpClient::new(route(at))
         .expect("a client")
         .send_and_read(get("/v1?a=b"))
         .await;
-    assert_eq!(answer.expect("an answer").status(), 302);
+    assert_eq!(response.expect("an answer").status(), 302);
 }
 
 #[tokio::test]
@@ -123,11 +123,11 @@ async fn forbidden_address_is_not_contacted() {
         ..guarded.clone()
     };
     for route in [guarded, proxied] {
-        let refused = HttpClient::new(route)
+        let rejected = HttpClient::new(route)
             .expect("a client")
             .send_and_read(get("/"))
             .await;
-        assert!(matches!(refused, Err(HttpError::Forbidden { .. })), "{refused:?}");
+        assert!(matches!(rejected, Err(HttpError::Forbidden { .. })), "{rejected:?}");
     }
     assert_eq!(count.load(Relaxed), 0);
 }
@@ -141,7 +141,7 @@ async fn timeout_and_body_size_limit_are_enforced() {
     })
     .await;
     let mut route = route(at);
-    route.limits.answer = Duration::from_millis(100);
+    route.limits.response = Duration::from_millis(100);
     route.limits.body_bytes = 4;
     let mut client = HttpClient::new(route).expect("a client");
     let large = client.send_and_read(get("/large")).await;
@@ -149,7 +149,7 @@ async fn timeout_and_body_size_limit_are_enforced() {
     let slow = client.send_and_read(get("/slow")).await;
     assert!(matches!(slow, Err(HttpError::Broken(_))), "{slow:?}");
     let silent = client.send_and_read(get("/silent")).await;
-    assert!(matches!(silent, Err(HttpError::NoAnswer { .. })), "{silent:?}");
+    assert!(matches!(silent, Err(HttpError::NoResponse { .. })), "{silent:?}");
 }
 
 #[tokio::test]
@@ -170,11 +170,11 @@ async fn proxy_receives_absolute_url_and_credentials() {
         proxy: Some(Url::parse(&format!("http://me:secret@{at}")).expect("a URL")),
         ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
     };
-    let answer = HttpClient::new(proxied)
+    let response = HttpClient::new(proxied)
         .expect("a client")
         .send_and_read(get("/v1"))
         .await;
-    assert_eq!(answer.expect("an answer").body(), "hello");
+    assert_eq!(response.expect("an answer").body(), "hello");
 }
 
 #[tokio::test]
@@ -193,11 +193,11 @@ async fn proxy_login_is_retried_without_decoding() {
             proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),
             ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
         };
-        let answer = HttpClient::new(proxied)
+        let response = HttpClient::new(proxied)
             .expect("a client")
             .send_and_read(get("/v1"))
             .await;
-        assert_eq!(answer.expect("an answer").status(), status, "{password}");
+        assert_eq!(response.expect("an answer").status(), status, "{password}");
     }
 }
 
@@ -258,7 +258,7 @@ async fn tls_is_tunneled_through_proxy() {
         drop(tokio::io::copy_bidirectional(&mut socket, &mut target).await);
     });
     let files = TlsFiles {
-        authorities: Some(file),
+        ca_file: Some(file),
         ..TlsFiles::default()
     };
     let proxied = Route {
@@ -266,11 +266,11 @@ async fn tls_is_tunneled_through_proxy() {
         proxy: Some(Url::parse(&format!("http://{at}")).expect("a URL")),
         ..Route::direct(Url::parse("https://nacos.test").expect("a URL"))
     };
-    let answer = HttpClient::new(proxied)
+    let response = HttpClient::new(proxied)
         .expect("a client")
         .send_and_read(get("/v1"))
         .await;
-    assert_eq!(answer.expect("an answer").body(), "nacos.test");
+    assert_eq!(response.expect("an answer").body(), "nacos.test");
 }
 
 #[tokio::test]
@@ -286,11 +286,11 @@ async fn host_header_omits_default_port() {
             proxy: Some(route(at).url),
             ..Route::direct(Url::parse(url).expect("a URL"))
         };
-        let answer = HttpClient::new(proxied)
+        let response = HttpClient::new(proxied)
             .expect("a client")
             .send_and_read(get("/"))
             .await;
-        assert_eq!(answer.expect("an answer").body(), host);
+        assert_eq!(response.expect("an answer").body(), host);
     }
 }
 
@@ -313,7 +313,7 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("trusted.pem");
     let twin = self_signed_certificate("a", &[LOOPBACK], VALID_YEARS).cert.pem();
-    for (shown, is_in_file, refusal) in [
+    for (shown, is_in_file, rejection) in [
         (self_signed_certificate("a", &[LOOPBACK], VALID_YEARS), true, None),
         (self_signed_certificate(LOOPBACK, &[], VALID_YEARS), true, None),
         (
@@ -349,7 +349,7 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
         };
         std::fs::write(&file, trusted).expect("a file");
         let files = TlsFiles {
-            authorities: Some(file.clone()),
+            ca_file: Some(file.clone()),
             ..TlsFiles::default()
         };
         let at = tls_server(shown).await;
@@ -357,13 +357,13 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
             tls: Some(Tls::new(&files).expect("a certificate")),
             ..Route::direct(Url::parse(&format!("https://{at}")).expect("a URL"))
         };
-        let answer = HttpClient::new(secured)
+        let response = HttpClient::new(secured)
             .expect("a client")
             .send_and_read(get("/"))
             .await;
-        match (answer, refusal) {
+        match (response, rejection) {
             (Ok(_), None) => {}
-            (Err(error), Some(why)) if error.to_string().contains(why) => {}
+            (Err(error), Some(reason)) if error.to_string().contains(reason) => {}
             other => panic!("{other:?}"),
         }
     }
@@ -409,7 +409,7 @@ fn url_credentials_are_percent_decoded() {
         let url = Url::parse(&format!("http://{written}@a.test")).expect(written);
         let basic = format!("Basic {}", BASE64_STANDARD.encode(sent));
         assert_eq!(
-            url.login.expect("a login").basic_auth_header(),
+            url.credentials.expect("a login").basic_auth_header(),
             basic,
             "{written}"
         );

@@ -7,11 +7,11 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use domain::syntax::{self, Format};
 
 fn main() -> io::Result<()> {
-    let (mut texts, mut answers) = (BufReader::new(io::stdin()), BufWriter::new(io::stdout()));
+    let (mut texts, mut responses) = (BufReader::new(io::stdin()), BufWriter::new(io::stdout()));
     loop {
         let mut head = [0; 5];
         match texts.read_exact(&mut head) {
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return answers.flush(),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return responses.flush(),
             read => read?,
         }
         let [format, length @ ..] = head;
@@ -25,10 +25,10 @@ fn main() -> io::Result<()> {
         let error = found
             .err()
             .map(|error| error.to_string().replace(['\n', '\r'], " "));
-        writeln!(answers, "{}", error.unwrap_or_default())?;
+        writeln!(responses, "{}", error.unwrap_or_default())?;
         // An empty document flushes the output.
         if text.is_empty() {
-            answers.flush()?;
+            responses.flush()?;
         }
     }
 }

@@ -45,20 +45,20 @@ pub struct ConfigDescriptor {
 /// Writes an archive to a destination that need not be seekable.
 pub struct Writer<W: Write> {
     zip: ZipWriter<StreamWriter<W>>,
-    form: ManifestFormat,
+    format: ManifestFormat,
     manifest: String,
     /// Configs that were skipped because the format cannot represent them, one per line.
-    left_out: String,
+    skipped: String,
 }
 
 impl<W: Write> Writer<W> {
     /// Starts a new archive.
-    pub fn new(inner: W, form: ManifestFormat) -> Writer<W> {
+    pub fn new(inner: W, format: ManifestFormat) -> Writer<W> {
         Writer {
             zip: ZipWriter::new_stream(inner),
-            form,
-            manifest: form.header().to_owned(),
-            left_out: String::new(),
+            format,
+            manifest: format.header().to_owned(),
+            skipped: String::new(),
         }
     }
 
@@ -72,12 +72,12 @@ impl<W: Write> Writer<W> {
         let is_usual = path == paths::standard_path(&about.group, &about.data_id)
             && ManifestFormat::from_file_name(&about.data_id).is_none();
         let is_encrypted = !about.attributes.encrypted_data_key.is_empty();
-        if self.form == ManifestFormat::V1 && (is_encrypted || !is_usual) {
-            self.left_out
+        if self.format == ManifestFormat::V1 && (is_encrypted || !is_usual) {
+            self.skipped
                 .push_str(&format!("{}/{}\r\n", about.group, about.data_id));
             return Ok(());
         }
-        self.form.append_config(about, &path, &mut self.manifest);
+        self.format.append_config(about, &path, &mut self.manifest);
         self.write_entry(&path, content)
     }
 
@@ -86,16 +86,16 @@ impl<W: Write> Writer<W> {
     /// # Errors
     /// Writing to the destination fails.
     pub fn finish(mut self) -> io::Result<()> {
-        let left_out = std::mem::take(&mut self.left_out);
+        let left_out = std::mem::take(&mut self.skipped);
         if !left_out.is_empty() {
-            let why = "These configs were skipped. The export format (export=true) cannot store the key of an encrypted \
+            let reason = "These configs were skipped. The export format (export=true) cannot store the key of an encrypted \
                  config, or certain config names. Export them with exportV2=true.\r\n\r\n";
-            self.write_entry(SKIPPED_CONFIGS_ENTRY, format!("{why}{left_out}").as_bytes())?;
+            self.write_entry(SKIPPED_CONFIGS_ENTRY, format!("{reason}{left_out}").as_bytes())?;
         }
         let manifest = std::mem::take(&mut self.manifest);
         // Nacos adds the V1 manifest only if it is not empty.
         if !manifest.is_empty() {
-            self.write_entry(self.form.name(), self.form.finish(manifest).as_bytes())?;
+            self.write_entry(self.format.name(), self.format.finish(manifest).as_bytes())?;
         }
         self.zip.finish()?.flush()
     }
@@ -112,7 +112,7 @@ impl<W: Write> Writer<W> {
 pub enum ArchiveError {
     /// The file is corrupt or not a zip file.
     #[error("invalid zip file: {0}")]
-    NoZip(String),
+    InvalidZip(String),
     /// The archive contains no config.
     #[error("the file contains no configs")]
     Empty {
@@ -189,7 +189,7 @@ impl Archive {
     /// # Errors
     /// See [`ArchiveError`].
     pub fn open(source: Box<dyn Source>) -> Result<Archive, ArchiveError> {
-        let unreadable = |error: ZipError| ArchiveError::NoZip(error.to_string());
+        let unreadable = |error: ZipError| ArchiveError::InvalidZip(error.to_string());
         let mut zip = ZipArchive::new(source).map_err(unreadable)?;
         let mut names = Vec::with_capacity(zip.len());
         for place in 0..zip.len() {
@@ -200,7 +200,7 @@ impl Archive {
                     &paths::decode_entry_name(entry.name_raw(), &name).unwrap_or((*name).into()),
                 );
                 let place = EntryLocation::from_zip_entry(&entry)
-                    .ok_or_else(|| ArchiveError::NoZip(format!("{name} has no content")))?;
+                    .ok_or_else(|| ArchiveError::InvalidZip(format!("{name} has no content")))?;
                 names.push((place, name));
             }
         }
@@ -213,7 +213,7 @@ impl Archive {
             .find_map(|(place, name)| Some((*place, ManifestFormat::from_file_name(&of_root(name)?)?)));
         let mut manifest = match listed {
             Some((place, form)) => {
-                let text = read_entry(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::NoZip)?;
+                let text = read_entry(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::InvalidZip)?;
                 form.read(&text, names.len() - 1)
                     .map_err(ArchiveError::Manifest)?
             }

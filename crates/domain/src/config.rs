@@ -36,4 +36,4 @@ pub(crate) use history::POSITION_BITS;
 pub use history::{ConfigHistoryRow, HistoryId, Operation, has_reason};
 pub use search::{Pattern, Query, has_searchable_content};
 pub use store::{SelectedVersion, Store};
-pub use versions::Versions;
+pub use versions::ConfigVersionMd5s;

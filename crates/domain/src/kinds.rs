@@ -188,9 +188,9 @@ pub enum CountLimit {
         /// The maximum count.
         max: usize,
         /// What is counted, such as `versions of one prompt`.
-        of: &'static str,
+        subject: &'static str,
         /// Advice for the user when the limit is reached.
-        way_out: &'static str,
+        advice: &'static str,
     },
 }
 
@@ -389,7 +389,7 @@ impl StoredKind {
 
     /// Returns the limit on the number of objects of this kind.
     pub fn count_limit(self) -> CountLimit {
-        let count = |max, of, way_out| CountLimit::Count { max, of, way_out };
+        let count = |max, subject, advice| CountLimit::Count { max, subject, advice };
         match self {
             Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
             Membership | Session => CountLimit::Fixed("one per node"),

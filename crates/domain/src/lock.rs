@@ -38,8 +38,8 @@ impl LockEdit {
             LockEdit::Acquire { lock, .. }
             | LockEdit::Renew { lock, .. }
             | LockEdit::Release { lock, .. }
-            | LockEdit::Leave { lock, .. } => Some(lock),
-            LockEdit::End(_) => None,
+            | LockEdit::CancelWait { lock, .. } => Some(lock),
+            LockEdit::Expire(_) => None,
         }
     }
 }
@@ -135,7 +135,7 @@ pub enum LockEdit {
         /// Key of the lock to acquire.
         lock: LockKey,
         /// The client that requests the lock.
-        asker: LockRequester,
+        requester: LockRequester,
         /// Duration of the lease, unless it is renewed.
         lease_ms: u64,
         /// Maximum time to wait; 0 to fail immediately.
@@ -153,12 +153,12 @@ pub enum LockEdit {
         /// Key of the lock whose lease is renewed.
         lock: LockKey,
         /// The client that renews the lease.
-        asker: LockRequester,
+        requester: LockRequester,
         /// Duration of the lease, counted from the renewal.
         lease_ms: u64,
     },
     /// Removes a client from the wait queue.
-    Leave {
+    CancelWait {
         /// Key of the lock that the client is waiting for.
         lock: LockKey,
         /// Owner ID of the waiting client.
@@ -166,7 +166,7 @@ pub enum LockEdit {
     },
     /// Ends leases, waits and offers that have expired. Each is identified by the log index at which it began or was
     /// last renewed.
-    End(Vec<(LockKey, u64)>),
+    Expire(Vec<(LockKey, u64)>),
 }
 
 /// Result of a lock operation.
@@ -219,20 +219,20 @@ impl Lock {
     pub fn acquire(
         &mut self,
         kind: Kind,
-        asker: LockRequester,
+        requester: LockRequester,
         lease_ms: u64,
         wait_ms: u64,
         index: u64,
     ) -> LockOutcome {
-        let place = self.waiters.iter().position(|waiter| waiter.owner == asker.owner);
+        let place = self.waiters.iter().position(|waiter| waiter.owner == requester.owner);
         if let Some(holder) = &mut self.holder {
-            if holder.owner == asker.owner {
+            if holder.owner == requester.owner {
                 if kind != Kind::Reentrant {
                     // Do not enqueue the current holder, because it would deadlock.
                     return LockOutcome::Refused(LockRejection::Taken);
                 }
                 holder.count = holder.count.saturating_add(1);
-                (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
+                (holder.connection, holder.lease_ms, holder.renewed) = (requester.connection, lease_ms, index);
                 return LockOutcome::Held {
                     count: holder.count,
                     token: holder.token,
@@ -244,8 +244,8 @@ impl Lock {
             }
             self.offered = 0;
             self.holder = Some(Holder {
-                owner: asker.owner,
-                connection: asker.connection,
+                owner: requester.owner,
+                connection: requester.connection,
                 count: 1,
                 lease_ms,
                 token: index,
@@ -256,23 +256,23 @@ impl Lock {
                 token: index,
             };
         }
-        self.enqueue_waiter(place, asker, wait_ms, index)
+        self.enqueue_waiter(place, requester, wait_ms, index)
     }
 
     fn enqueue_waiter(
         &mut self,
         place: Option<usize>,
-        asker: LockRequester,
+        requester: LockRequester,
         wait_ms: u64,
         index: u64,
     ) -> LockOutcome {
         if wait_ms == 0 {
-            self.cancel_wait(&asker.owner, index);
+            self.cancel_wait(&requester.owner, index);
             return LockOutcome::Refused(LockRejection::Taken);
         }
         let waiter = Waiter {
-            owner: asker.owner,
-            connection: asker.connection,
+            owner: requester.owner,
+            connection: requester.connection,
             wait_ms,
             since: index,
         };
@@ -310,24 +310,24 @@ impl Lock {
     }
 
     /// Renews the holder's lease ([`LockEdit::Renew`]).
-    pub fn renew(&mut self, asker: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
+    pub fn renew(&mut self, requester: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
         match &mut self.holder {
-            Some(holder) if holder.owner == asker.owner => {
-                (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
+            Some(holder) if holder.owner == requester.owner => {
+                (holder.connection, holder.lease_ms, holder.renewed) = (requester.connection, lease_ms, index);
                 LockOutcome::Done
             }
             _ => LockOutcome::Refused(LockRejection::NotHeld),
         }
     }
 
-    /// Removes a client from the wait queue ([`LockEdit::Leave`]).
+    /// Removes a client from the wait queue ([`LockEdit::CancelWait`]).
     pub fn cancel_wait(&mut self, owner: &str, index: u64) {
         if let Some(place) = self.waiters.iter().position(|waiter| *waiter.owner == *owner) {
             self.remove_waiter(place, index);
         }
     }
 
-    /// Ends the expired lease, wait or offer that began at the log index `since` ([`LockEdit::End`]).
+    /// Ends the expired lease, wait or offer that began at the log index `since` ([`LockEdit::Expire`]).
     pub fn expire(&mut self, since: u64, index: u64) {
         if self.holder.as_ref().is_some_and(|holder| holder.renewed == since) {
             self.clear_holder(index);

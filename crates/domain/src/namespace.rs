@@ -128,14 +128,14 @@ impl Namespaces {
 
     /// IDs in list order: the default namespace first, then by creation time.
     pub fn ordered_ids(&self) -> Vec<NamespaceId> {
-        let mut made: Vec<_> = self
+        let mut created: Vec<_> = self
             .0
             .iter()
             .map(|(id, namespace)| (namespace.created_index, id.clone()))
             .collect();
-        made.sort();
+        created.sort();
         std::iter::once(NamespaceId::default())
-            .chain(made.into_iter().map(|(_, id)| id))
+            .chain(created.into_iter().map(|(_, id)| id))
             .collect()
     }
 

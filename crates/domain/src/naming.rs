@@ -57,7 +57,7 @@ pub use overlay::{
     ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
 };
 pub use publishers::Publisher;
-pub use record::{Body, Origin, Owner, Record, RecordKey, Revision};
+pub use record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
 pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
 pub use replica::{Batch, BatchRejected, Delta, DropProgress};
 pub use replicated::{ReplicatedNamingValue, ServiceRejection};

@@ -85,33 +85,33 @@ impl fmt::Display for ThrottleReason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdmissionDecision {
     /// The request starts immediately.
-    Go,
+    Admit,
     /// The request starts immediately, but exceeds the observe-only limit with this ID.
     Observed(u32),
     /// The request starts after this delay, which is at most [`WAIT_MAX`].
     Wait(Duration, ThrottleReason),
     /// The delay would be too long. The request is rejected, and its client is not charged.
-    Refuse(ThrottleReason),
+    Reject(ThrottleReason),
 }
 
 /// The quotas and limits of one node. All times are monotonic, relative to an arbitrary fixed instant.
 #[derive(Debug, Default)]
 pub struct AdmissionController {
-    shares: FairShareThrottle,
+    fair_share: FairShareThrottle,
     /// The limits with their IDs and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
     /// For each limit and client: the rate limiters for all requests and for writes.
-    paces: HashMap<(u32, Client), [GcraLimiter; 2]>,
+    rate_limiters: HashMap<(u32, Client), [GcraLimiter; 2]>,
 }
 
 impl AdmissionController {
     /// True while the node is under pressure.
     pub fn is_under_pressure(&self) -> bool {
-        self.shares.is_under_pressure()
+        self.fair_share.is_under_pressure()
     }
 
     /// False if every request would start immediately, so that callers can skip the check.
-    pub fn is_needed(&self) -> bool {
+    pub fn may_throttle(&self) -> bool {
         self.is_under_pressure() || !self.limits.is_empty()
     }
 
@@ -124,19 +124,19 @@ impl AdmissionController {
         let before = std::mem::replace(&mut self.limits, parsed.collect());
         let same = self.limits.iter().filter(|limit| before.contains(limit));
         let same: Vec<u32> = same.map(|(number, ..)| *number).collect();
-        self.paces.retain(|(number, _), _| same.contains(number));
+        self.rate_limiters.retain(|(number, _), _| same.contains(number));
     }
 
     /// Records a load measurement, and evicts idle clients. Must be called every 50 to 100 ms.
     pub fn tick(&mut self, now: Duration, strain: LoadLevel) {
-        self.shares.tick(now, strain);
-        self.paces
+        self.fair_share.tick(now, strain);
+        self.rate_limiters
             .retain(|_, paces| !paces.iter().all(|pace| pace.is_idle(now)));
     }
 
     /// Admits, delays or rejects a request, and charges its cost to the client unless it is rejected.
     pub fn admit_request(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
-        let by_share = self.shares.required_delay(request, now);
+        let by_share = self.fair_share.required_delay(request, now);
         let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
         self.for_each_rate_limiter(request, |number, limit, pace, rate| {
             let wait = pace.required_delay(now, 1, rate, LIMIT_BURST);
@@ -148,9 +148,9 @@ impl AdmissionController {
         });
         let (wait, reason) = longest;
         if wait > WAIT_MAX {
-            return AdmissionDecision::Refuse(reason);
+            return AdmissionDecision::Reject(reason);
         }
-        self.shares.charge(request.client, cost(request), now);
+        self.fair_share.charge(request.client, request_cost(request), now);
         self.for_each_rate_limiter(request, |_, limit, pace, rate| {
             // Requests above an observe-only limit are not throttled, so charging them would grow the
             // limiter's backlog without bound.
@@ -159,24 +159,24 @@ impl AdmissionController {
             }
         });
         match wait.is_zero() {
-            true => observed.map_or(AdmissionDecision::Go, AdmissionDecision::Observed),
+            true => observed.map_or(AdmissionDecision::Admit, AdmissionDecision::Observed),
             false => AdmissionDecision::Wait(wait, reason),
         }
     }
 
     /// Charges a client an additional cost that depends on the response.
     pub fn charge(&mut self, client: Client, cost: u32, now: Duration) {
-        self.shares.charge(client, cost, now);
+        self.fair_share.charge(client, cost, now);
     }
 
     /// Admits or rejects the `count`th connection from an address. Connections are never delayed.
     pub fn admit_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
-        let mut verdict = AdmissionDecision::Go;
+        let mut verdict = AdmissionDecision::Admit;
         for (number, network, limit) in &self.limits {
             let is_beyond = limit.connections.is_some_and(|max| count > max as usize);
             if is_beyond && network.is_some_and(|network| network.contains(address)) {
                 if !limit.observes {
-                    return AdmissionDecision::Refuse(ThrottleReason::Limit(*number));
+                    return AdmissionDecision::Reject(ThrottleReason::Limit(*number));
                 }
                 verdict = AdmissionDecision::Observed(*number);
             }
@@ -197,11 +197,11 @@ impl AdmissionController {
             let is_meant = network.is_none_or(|network| network.contains(request.client.address))
                 && limit.matches_user(request.user);
             let key = (*number, request.client);
-            if !is_meant || (self.paces.len() >= CLIENTS_MAX && !self.paces.contains_key(&key)) {
+            if !is_meant || (self.rate_limiters.len() >= CLIENTS_MAX && !self.rate_limiters.contains_key(&key)) {
                 continue;
             }
             let rates = [limit.requests, limit.writes.filter(|_| request.is_write)];
-            for (pace, rate) in self.paces.entry(key).or_default().iter_mut().zip(rates) {
+            for (pace, rate) in self.rate_limiters.entry(key).or_default().iter_mut().zip(rates) {
                 if let Some(rate) = rate {
                     look(*number, limit, pace, f64::from(rate));
                 }
@@ -210,7 +210,7 @@ impl AdmissionController {
     }
 }
 
-fn cost(request: &Request<'_>) -> u32 {
+fn request_cost(request: &Request<'_>) -> u32 {
     if request.is_write { WRITE_COST } else { 1 }
 }
 

@@ -314,13 +314,13 @@ pub enum ProposalError {
     Superseded,
     /// Tokens, applications and the server itself cannot approve.
     #[error("only a logged-in user can approve a proposal")]
-    NoPerson,
+    NotLoggedInUser,
     /// An editor of the proposal cannot approve it.
     #[error("you cannot approve a proposal that you created or edited: another user must approve it")]
-    Own,
+    SelfApproval,
     /// The account was created, or got its password, after the proposal was opened.
     #[error("your account or password is newer than the proposal: another user must approve it")]
-    TooNew,
+    AccountTooNew,
     /// The proposal does not have enough approvals.
     #[error("the proposal needs more approvals")]
     NotApproved,
@@ -328,7 +328,7 @@ pub enum ProposalError {
     #[error(
         "you do not have write permission for all configs in this proposal: another user must approve it"
     )]
-    NoRight,
+    NoWritePermission,
     /// The user who scheduled the proposal no longer has permission to publish it.
     #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
     NotAllowed,
@@ -437,16 +437,16 @@ impl Proposal {
     /// This actor cannot approve the proposal.
     pub fn approve(&mut self, who: Actor<'_>, may_write: bool) -> Result<()> {
         if !who.is_person {
-            return Err(ProposalError::NoPerson);
+            return Err(ProposalError::NotLoggedInUser);
         }
         if !may_write {
-            return Err(ProposalError::NoRight);
+            return Err(ProposalError::NoWritePermission);
         }
         if self.editors.contains(who.name) {
-            return Err(ProposalError::Own);
+            return Err(ProposalError::SelfApproval);
         }
         if who.since > self.id {
-            return Err(ProposalError::TooNew);
+            return Err(ProposalError::AccountTooNew);
         }
         self.approvals.insert(who.name.to_owned());
         Ok(())

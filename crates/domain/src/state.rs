@@ -91,7 +91,7 @@ pub const KEY_BYTES_MAX: usize = 4_096;
 pub const TRIM_ROWS_MAX: u32 = 1_000;
 
 /// Maximum number of excess rows that one publish removes after the history limit of a config was lowered.
-const HISTORY_SURPLUS_MAX: u64 = 64;
+const HISTORY_TRIM_PER_PUBLISH_MAX: u64 = 64;
 
 /// Maximum size in bytes of the metadata override of an instance, across all patches. A patch that would exceed it is
 /// rejected. One request adds at most 1 KiB.
@@ -245,7 +245,7 @@ impl State {
     ) -> Result<Vec<Event>, ApplyError> {
         let installed = self.try_install_snapshot(snapshots, meta);
         match &installed {
-            Err(ApplyError::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
+            Err(ApplyError::Storage(StorageError::InsufficientSpace(_))) => self.reader.set_reloading(false),
             other => self.failed |= other.is_err(),
         }
         installed

@@ -85,7 +85,7 @@ pub struct SyntaxError {
     /// Column in characters, starting at 1.
     pub column: usize,
     /// Description of the error.
-    pub why: String,
+    pub reason: String,
 }
 
 impl fmt::Display for SyntaxError {
@@ -94,10 +94,10 @@ impl fmt::Display for SyntaxError {
             format,
             line,
             column,
-            why,
+            reason,
         } = self;
         let format = format.as_str();
-        write!(f, "no valid {format}, line {line}, column {column}: {why}")
+        write!(f, "no valid {format}, line {line}, column {column}: {reason}")
     }
 }
 
@@ -125,11 +125,11 @@ pub fn check(format: Format, text: &str) -> Result<(), SyntaxError> {
         Format::Xml => xml::check(text),
         Format::Properties => properties::check(text),
     };
-    found.map_err(|PositionedError { line, column, why }| SyntaxError {
+    found.map_err(|PositionedError { line, column, reason }| SyntaxError {
         format,
         line,
         column,
-        why,
+        reason,
     })
 }
 
@@ -138,12 +138,12 @@ pub fn check(format: Format, text: &str) -> Result<(), SyntaxError> {
 struct PositionedError {
     line: usize,
     column: usize,
-    why: String,
+    reason: String,
 }
 
 impl PositionedError {
     /// Creates an error at a byte offset.
-    fn at_byte_offset(text: &str, byte: usize, why: impl Into<String>) -> PositionedError {
+    fn at_byte_offset(text: &str, byte: usize, reason: impl Into<String>) -> PositionedError {
         let before = text.as_bytes().get(..byte).unwrap_or(text.as_bytes());
         let line_begin = before
             .iter()
@@ -155,7 +155,7 @@ impl PositionedError {
         PositionedError {
             line: 1 + before.iter().filter(|&&byte| byte == b'\n').count(),
             column: 1 + in_line.iter().filter(is_first).count(),
-            why: why.into(),
+            reason: reason.into(),
         }
     }
 }
@@ -166,11 +166,11 @@ fn check_json(text: &str) -> Result<(), PositionedError> {
         return Ok(());
     };
     let whole = error.to_string();
-    let why = whole.split(" at line ").next().unwrap_or(&whole);
+    let reason = whole.split(" at line ").next().unwrap_or(&whole);
     let lines_before = text.split_inclusive('\n').take(error.line().saturating_sub(1));
     let line_begin: usize = lines_before.map(str::len).sum();
     let byte = line_begin + error.column().saturating_sub(1);
-    Err(PositionedError::at_byte_offset(text, byte, why))
+    Err(PositionedError::at_byte_offset(text, byte, reason))
 }
 
 /// Replaces `// …` and `/* … */` comments in JSON with spaces, preserving line numbers and byte offsets. An

@@ -28,7 +28,7 @@ impl ConnectionsByAddress {
     /// Counts a new connection.
     pub fn track(self: &Arc<Self>, address: IpAddr) -> CountedConnection {
         let address = address.to_canonical();
-        let mut counts = self.counts();
+        let mut counts = self.lock_counts();
         let count = counts.entry(address).or_default();
         *count += 1;
         CountedConnection {
@@ -38,7 +38,7 @@ impl ConnectionsByAddress {
         }
     }
 
-    fn counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize>> {
+    fn lock_counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -52,7 +52,7 @@ impl CountedConnection {
     /// Rank of this connection among those from its address, starting at 1. The rank only decreases when the number of
     /// connections falls below it.
     pub fn rank(&self) -> usize {
-        let count = self.addresses.counts().get(&self.address).copied();
+        let count = self.addresses.lock_counts().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())
     }
 
@@ -68,7 +68,7 @@ impl CountedConnection {
 
 impl Drop for CountedConnection {
     fn drop(&mut self) {
-        let mut counts = self.addresses.counts();
+        let mut counts = self.addresses.lock_counts();
         match counts.get_mut(&self.address) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(counts.remove(&self.address)),
@@ -101,6 +101,6 @@ mod tests {
         leaked.clear();
         assert_eq!(last.rank(), 1);
         drop(last);
-        assert!(addresses.counts().is_empty());
+        assert!(addresses.lock_counts().is_empty());
     }
 }

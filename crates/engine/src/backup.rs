@@ -149,7 +149,7 @@ impl Backup {
             counts.secrets += u64::from(has_secret(&row)?);
             let count = match decode_backup_row(row)? {
                 BackupRow::Config(_) => &mut counts.configs,
-                BackupRow::Variant(_) => &mut counts.variants,
+                BackupRow::Gray(_) => &mut counts.variants,
                 BackupRow::History { .. } => &mut counts.history,
                 BackupRow::Namespace(..) => &mut counts.namespaces,
                 BackupRow::Instance => &mut counts.instances,

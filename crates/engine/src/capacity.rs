@@ -13,7 +13,7 @@ mod usage;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 pub use machine::memory_bytes;
-pub use usage::{LimitUsage, lost_node_notice};
+pub use usage::{LimitUsage, failover_capacity_notice};
 
 /// Baseline memory usage of a node without clients or configs, including its caches and queues.
 const BASELINE_MEMORY_BYTES: usize = 256 << 20;
@@ -55,7 +55,7 @@ pub struct Capacity {
     /// Memory that the node may use; 0 if unknown.
     memory_bytes: usize,
     /// The connection limit, if the operator has configured one.
-    connections_chosen: Option<usize>,
+    configured_connections_max: Option<usize>,
     /// Number of gRPC connections that the open file limit allows.
     connections_by_files: usize,
     /// Memory used by all configs.
@@ -79,7 +79,7 @@ impl Capacity {
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,
-            connections_chosen: Some(connections_max)
+            configured_connections_max: Some(connections_max)
                 .filter(|max| *max != connections_max_for_memory(memory_bytes)),
             connections_by_files,
             stored_bytes: AtomicUsize::new(0),
@@ -101,12 +101,12 @@ impl Capacity {
     /// Maximum number of gRPC connections, ignoring the open file limit.
     pub fn connections_max(&self) -> usize {
         let by_memory = || connections_in_budget(self.budget_bytes(CONNECTIONS_PERCENT));
-        self.connections_chosen.unwrap_or_else(by_memory)
+        self.configured_connections_max.unwrap_or_else(by_memory)
     }
 
     /// Returns whether the operator has configured the connection limit.
     pub fn has_configured_connection_limit(&self) -> bool {
-        self.connections_chosen.is_some()
+        self.configured_connections_max.is_some()
     }
 
     /// Maximum number of gRPC connections under the current open file limit.

@@ -56,7 +56,7 @@ pub use self::client::{CallError, PeerClient};
 pub use self::identity::{CallerKind, ExpectedPeer, Identity, LocalIdentity, PeerIdentity};
 pub use boots::{BootRecord, KnownBoots, boot_conflict_warning};
 pub use calls::{
-    Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodePresence,
+    Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodeDescription,
     StatusReport,
 };
 pub use dial::{Credentials, DialError};
@@ -70,7 +70,7 @@ pub use limits::{
 pub use link::{
     FrameRejected, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkStatus, Links, MalformedFrame,
 };
-pub use peer::{LaneView, PeerView};
+pub use peer::{LaneStatus, PeerConnectionStatus};
 pub use rejection::HandshakeRejection;
 pub use replica_state::ReplicaState;
 pub use server::{
@@ -80,7 +80,7 @@ pub use server::{
 pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;
 pub use transport::Transport;
-pub use wire::{DecodeError, EncodeError, decode, encode, weight_bytes};
+pub use wire::{DecodeError, EncodeError, decode, encode, accounted_size_bytes};
 
 #[cfg(test)]
 mod tests;

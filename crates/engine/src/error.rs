@@ -122,7 +122,7 @@ pub enum NamingRejection {
     /// The service still has instances.
     ServiceNotEmpty,
     /// The health status cannot be set, because it is determined by health checks.
-    Checked,
+    HealthCheckEnabled,
     /// The weight is invalid.
     Weight,
     /// The service has instances of the other kind (ephemeral or persistent).

@@ -56,8 +56,8 @@ use crate::addresses::{ConnectionsByAddress, CountedConnection, with_headroom};
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, FailureLogLimiter, PeerRequestExchange, PeerServer};
-use crate::metrics::{Grpc, process};
-use crate::open_files::{OpenFile, OpenFiles, Protocol};
+use crate::metrics::{GrpcMetrics, process};
+use crate::open_files::{FileDescriptorPermit, OpenFiles, Protocol};
 use crate::shutdown::Shutdown;
 use crate::tls::Tls;
 
@@ -70,21 +70,21 @@ pub struct Limits {
     /// Additional connections reserved for peers.
     pub peer_reserve: usize,
     /// Timeout from the accept to the end of the HTTP/2 preface.
-    pub preface_within: Duration,
+    pub preface_timeout: Duration,
     /// Timeout from the end of the preface to the first request.
-    pub first_request_within: Duration,
+    pub first_request_timeout: Duration,
     /// How long a connection with requests may stay open without registering, unless a request is being handled.
-    pub registered_within: Duration,
+    pub registration_timeout: Duration,
     /// Authentication timeout on a connection that uses a slot reserved for peers.
-    pub proof_within: Duration,
+    pub peer_auth_timeout: Duration,
     /// Maximum number of concurrent streams per connection, and of tasks that handle them.
     pub streams_max: u32,
     /// Maximum number of streams that the client has reset before they were processed.
-    pub unseen_resets_max: usize,
+    pub pending_resets_max: usize,
     /// Maximum size of a request's headers in bytes.
     pub header_bytes_max: u32,
     /// Time from the stop signal until open streams are aborted.
-    pub drain_within: Duration,
+    pub drain_timeout: Duration,
 }
 
 impl Default for Limits {
@@ -92,14 +92,14 @@ impl Default for Limits {
         Limits {
             connections_max: 16_384,
             peer_reserve: 64,
-            preface_within: Duration::from_secs(5),
-            first_request_within: Duration::from_secs(30),
-            registered_within: Duration::from_secs(60),
-            proof_within: Duration::from_secs(5),
+            preface_timeout: Duration::from_secs(5),
+            first_request_timeout: Duration::from_secs(30),
+            registration_timeout: Duration::from_secs(60),
+            peer_auth_timeout: Duration::from_secs(5),
             streams_max: 1_000,
-            unseen_resets_max: 100,
+            pending_resets_max: 100,
             header_bytes_max: 16 << 10,
-            drain_within: Duration::from_secs(10),
+            drain_timeout: Duration::from_secs(10),
         }
     }
 }
@@ -139,17 +139,17 @@ pub trait ConnectionHandler: Send + Sync {
 
 /// Responds to all requests with the gRPC status UNIMPLEMENTED.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Unimplemented;
+pub struct UnimplementedHandler;
 
-impl Handler for Unimplemented {
+impl Handler for UnimplementedHandler {
     fn open(self: Arc<Self>, _: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
         self
     }
 }
 
-impl ConnectionHandler for Unimplemented {
+impl ConnectionHandler for UnimplementedHandler {
     fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
-        reject(respond, UNIMPLEMENTED);
+        reject_with_status(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
 }
@@ -279,15 +279,15 @@ impl Listener {
         self.local
     }
 
-    /// Serves connections: `test_server` handles the peer protocol, `other` all other requests. When the `clients` shutdown
+    /// Serves connections: `peer_server` handles the peer protocol, `other` all other requests. When the `clients` shutdown
     /// begins, client connections are closed after their open streams have finished, and no new clients are accepted.
     /// Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and client
     /// requests that have to wait as tasks of `clients`.
     pub fn serve(
         self,
-        test_server: Option<Arc<PeerServer>>,
+        peer_server: Option<Arc<PeerServer>>,
         other: Arc<dyn Handler>,
-        metrics: Arc<Grpc>,
+        metrics: Arc<GrpcMetrics>,
         clients: &Shutdown,
         network: &Shutdown,
     ) {
@@ -299,7 +299,7 @@ impl Listener {
             files,
             capacity,
         } = self;
-        let mut server = Server::new(test_server, other, limits, local, metrics, clients, network);
+        let mut server = ListenerState::new(peer_server, other, limits, local, metrics, clients, network);
         (server.tls, server.files, server.capacity) = (tls, files, capacity);
         let server = Arc::new(server);
         drop(network.spawn(server.clone().accept(tcp)));
@@ -313,15 +313,15 @@ impl Listener {
         other: Arc<dyn Handler>,
         shutdown: &Shutdown,
     ) {
-        let metrics = Arc::new(Grpc::new(std::iter::empty()));
+        let metrics = Arc::new(GrpcMetrics::new(std::iter::empty()));
         self.serve(server, other, metrics, shutdown, shutdown);
     }
 }
 
 /// State shared by all connections of a listener.
-pub struct Server {
-    door: Option<Arc<PeerServer>>,
-    other: Arc<dyn Handler>,
+pub struct ListenerState {
+    peer_server: Option<Arc<PeerServer>>,
+    client_handler: Arc<dyn Handler>,
     local: SocketAddr,
     tls: Option<Arc<Tls>>,
     limits: Limits,
@@ -332,14 +332,14 @@ pub struct Server {
     /// The memory budget, which may allow fewer connections than there are slots.
     capacity: Option<Arc<Capacity>>,
     /// All open connections by ID. Their number is limited by the slots and the reserve.
-    lines: Mutex<HashMap<u64, Arc<ConnectionHandle>>>,
-    metrics: Arc<Grpc>,
+    connections: Mutex<HashMap<u64, Arc<ConnectionHandle>>>,
+    metrics: Arc<GrpcMetrics>,
     /// Shutdown signal for client connections.
     clients: Shutdown,
     /// Shutdown signal for peer connections.
     network: Shutdown,
     /// Addresses whose malformed requests were logged recently.
-    nonsense: FailureLogLimiter<IpAddr>,
+    violation_log_limiter: FailureLogLimiter<IpAddr>,
     /// Failed accepts, logged once a minute.
     failures: FailureLogLimiter<()>,
 }
@@ -349,33 +349,33 @@ struct AcceptedConnection {
     id: u64,
     remote: SocketAddr,
     local: SocketAddr,
-    bytes: ConnectionStreamKind,
+    stream: ConnectionStreamKind,
     slot: ConnectionPermit,
 }
 
 /// Permit for one connection.
 struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
-    _held: CountedConnection,
+    _counted: CountedConnection,
     /// `None` if the slot belongs to the reserve, which only peers may use. File descriptors for the reserve are never
     /// given to clients.
-    file: Option<OpenFile>,
+    file: Option<FileDescriptorPermit>,
 }
 
-impl Server {
+impl ListenerState {
     /// Creates the shared state of all connections of a port.
     pub fn new(
-        door: Option<Arc<PeerServer>>,
-        other: Arc<dyn Handler>,
+        peer_server: Option<Arc<PeerServer>>,
+        client_handler: Arc<dyn Handler>,
         limits: Limits,
         local: SocketAddr,
-        metrics: Arc<Grpc>,
+        metrics: Arc<GrpcMetrics>,
         clients: &Shutdown,
         network: &Shutdown,
-    ) -> Server {
-        Server {
-            door,
-            other,
+    ) -> ListenerState {
+        ListenerState {
+            peer_server,
+            client_handler,
             local,
             tls: None,
             limits,
@@ -384,24 +384,24 @@ impl Server {
             reserve: Arc::new(Semaphore::new(limits.peer_reserve)),
             files: OpenFiles::new(None),
             capacity: None,
-            lines: Mutex::default(),
+            connections: Mutex::default(),
             metrics,
             clients: clients.clone(),
             network: network.clone(),
-            nonsense: FailureLogLimiter::new(),
+            violation_log_limiter: FailureLogLimiter::new(),
             failures: FailureLogLimiter::new(),
         }
     }
 
     /// Accepts connections, and paces a connection storm to the speed of the node. Accepting is cheap, so the
     /// OS backlog is kept empty. Handshakes are expensive, so the task yields after every few handshakes.
-    async fn accept(self: Arc<Server>, tcp: TcpListener) {
+    async fn accept(self: Arc<ListenerState>, tcp: TcpListener) {
         let accepting = async {
             let mut arrivals = HandshakeQueue::new();
             loop {
                 let accepted = self.drain_backlog(&tcp, &mut arrivals).await;
                 while let Some(AcceptedConnection { remote, .. }) = arrivals.pop_expired(clock::now()) {
-                    self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
+                    self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
                     self.log_violation(
                         remote,
                         "was rejected",
@@ -414,8 +414,8 @@ impl Server {
                     // Most likely the open file limit is reached, and other connections must be closed first.
                     self.metrics.accept_errors.fetch_add(1, Ordering::Relaxed);
                     if let Some(silent) = self.failures.record((), clock::now()) {
-                        let why = process::accept_error_message(&error);
-                        warn!(silent, "failed to accept connections on the gRPC port: {why}");
+                        let reason = process::accept_error_message(&error);
+                        warn!(silent, "failed to accept connections on the gRPC port: {reason}");
                     }
                     sleep(Duration::from_millis(100)).await;
                 }
@@ -440,7 +440,7 @@ impl Server {
                 match tcp.poll_accept(context) {
                     Poll::Ready(Ok((stream, remote))) => {
                         let local = stream.local_addr().unwrap_or(self.local);
-                        if let Some(arrival) = self.admit(remote, local, ConnectionStreamKind::Clear(stream))
+                        if let Some(arrival) = self.admit(remote, local, ConnectionStreamKind::Plaintext(stream))
                         {
                             arrivals.push(arrival, clock::now());
                         }
@@ -456,31 +456,31 @@ impl Server {
     }
 
     /// Forwards the stop signals to all connections, so that they need not wait for them individually.
-    pub async fn forward_stop_signals(self: Arc<Server>) {
+    pub async fn forward_stop_signals(self: Arc<ListenerState>) {
         let network = self.network.wait_for_signal();
         tokio::pin!(network);
         tokio::select! {
-            () = self.clients.wait_for_signal() => self.broadcast_command(ConnectionCommand::ClientsGo),
+            () = self.clients.wait_for_signal() => self.broadcast_command(ConnectionCommand::DisconnectClients),
             () = &mut network => {}
         }
         network.await;
-        self.broadcast_command(ConnectionCommand::AllGo);
+        self.broadcast_command(ConnectionCommand::DisconnectAll);
     }
 
     fn broadcast_command(&self, order: ConnectionCommand) {
-        let lines: Vec<_> = self.connections().values().cloned().collect();
+        let lines: Vec<_> = self.lock_connections().values().cloned().collect();
         for line in lines {
             line.send_command(order);
         }
     }
 
-    fn connections(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<ConnectionHandle>>> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_connections(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<ConnectionHandle>>> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Serves a connection in a task of its own, if the limit allows it.
     pub fn spawn_connection(
-        self: &Arc<Server>,
+        self: &Arc<ListenerState>,
         remote: SocketAddr,
         local: SocketAddr,
         bytes: ConnectionStreamKind,
@@ -495,7 +495,7 @@ impl Server {
         &self,
         remote: SocketAddr,
         local: SocketAddr,
-        bytes: ConnectionStreamKind,
+        stream: ConnectionStreamKind,
     ) -> Option<AcceptedConnection> {
         let id = self.metrics.accepted.fetch_add(1, Ordering::Relaxed);
         let Some(slot) = self.acquire_permit(remote.ip()) else {
@@ -506,24 +506,24 @@ impl Server {
             id,
             remote,
             local,
-            bytes,
+            stream,
             slot,
         })
     }
 
-    fn start_connection(self: &Arc<Server>, arrival: AcceptedConnection) {
+    fn start_connection(self: &Arc<ListenerState>, arrival: AcceptedConnection) {
         let AcceptedConnection {
             id,
             remote,
             local,
-            bytes,
+            stream,
             slot,
         } = arrival;
-        let line = Arc::new(ConnectionHandle::new(id, remote, local));
-        let open = OpenConnectionGuard::new(self.clone(), line.clone());
+        let connection = Arc::new(ConnectionHandle::new(id, remote, local));
+        let open = OpenConnectionGuard::new(self.clone(), connection.clone());
         let server = self.clone();
         drop(self.network.spawn(async move {
-            Box::pin(server.serve(ConnectionStream { kind: bytes, line }, slot.file.is_none())).await;
+            Box::pin(server.serve(ConnectionStream { kind: stream, connection }, slot.file.is_none())).await;
             drop((open, slot));
         }));
     }
@@ -551,25 +551,25 @@ impl Server {
         {
             return Some(ConnectionPermit {
                 _permit: permit,
-                _held: held,
+                _counted: held,
                 file: Some(file),
             });
         }
-        self.door.as_ref()?;
+        self.peer_server.as_ref()?;
         let permit = self.reserve.clone().try_acquire_owned().ok()?;
         Some(ConnectionPermit {
             _permit: permit,
-            _held: held,
+            _counted: held,
             file: None,
         })
     }
 
-    async fn serve(self: &Arc<Server>, wire: ConnectionStream, reserved: bool) {
-        let line = wire.line.clone();
-        match timeout(self.limits.preface_within, self.open(wire)).await {
+    async fn serve(self: &Arc<ListenerState>, wire: ConnectionStream, reserved: bool) {
+        let line = wire.connection.clone();
+        match timeout(self.limits.preface_timeout, self.prepare_connection(wire)).await {
             Ok(Ok((http, kept_out))) => {
                 let mut connection = ConnectionTask::new(self.clone(), line, http, reserved);
-                connection.kept_out = kept_out;
+                connection.is_missing_tls = kept_out;
                 Box::new(connection).run().await;
             }
             // Not an error: the connection was closed before it was established, as load balancer health checks and
@@ -594,7 +594,7 @@ impl Server {
 
     /// Counts and logs a connection that exceeds the limit.
     fn reject_over_limit(&self, remote: SocketAddr) {
-        self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
+        self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
         let reason = if self.regular_connection_count() >= self.connections_max() {
             format!(
                 "the limit of {} open connections has been reached (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
@@ -607,18 +607,18 @@ impl Server {
     }
 
     /// Logs a rejected or failed connection, at most once per minute for each address.
-    fn log_violation(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
-        if let Some(silent) = self.nonsense.record(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "gRPC connection {what}: {why}");
+    fn log_violation(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
+        if let Some(silent) = self.violation_log_limiter.record(remote.ip(), clock::now()) {
+            warn!(%remote, silent, "gRPC connection {what}: {reason}");
         }
     }
 
     /// Prepares a connection for HTTP/2. The flag is true if only peers may use it, because it is plaintext and clients
     /// must use TLS.
-    async fn open(&self, wire: ConnectionStream) -> io::Result<(Http2Connection, bool)> {
+    async fn prepare_connection(&self, wire: ConnectionStream) -> io::Result<(Http2Connection, bool)> {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
-        let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Clear(_));
+        let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Plaintext(_));
         let http = h2::server::Builder::new()
             .max_concurrent_streams(self.limits.streams_max)
             .max_header_list_size(self.limits.header_bytes_max)
@@ -626,7 +626,7 @@ impl Server {
             .initial_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_send_buffer_size(SEND_BUFFER_BYTES)
-            .max_pending_accept_reset_streams(self.limits.unseen_resets_max)
+            .max_pending_accept_reset_streams(self.limits.pending_resets_max)
             .max_concurrent_reset_streams(50)
             .handshake(wire)
             .await
@@ -651,29 +651,29 @@ pub fn maximize_backlog(listener: &TcpListener) -> io::Result<()> {
 
 /// Guard that keeps a connection in the list while it is open. Removes it on drop, regardless of how its task ends.
 struct OpenConnectionGuard {
-    server: Arc<Server>,
-    line: Arc<ConnectionHandle>,
+    server: Arc<ListenerState>,
+    connection: Arc<ConnectionHandle>,
 }
 
 impl OpenConnectionGuard {
-    fn new(server: Arc<Server>, line: Arc<ConnectionHandle>) -> OpenConnectionGuard {
+    fn new(server: Arc<ListenerState>, connection: Arc<ConnectionHandle>) -> OpenConnectionGuard {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
-        server.connections().insert(line.id, line.clone());
+        server.lock_connections().insert(connection.id, connection.clone());
         // IMPORTANT: the stop signals are checked after the connection was added to the list, because a
         // shutdown that began earlier did not notify it.
         if server.clients.has_begun() {
-            line.send_command(ConnectionCommand::ClientsGo);
+            connection.send_command(ConnectionCommand::DisconnectClients);
         }
         if server.network.has_begun() {
-            line.send_command(ConnectionCommand::AllGo);
+            connection.send_command(ConnectionCommand::DisconnectAll);
         }
-        OpenConnectionGuard { server, line }
+        OpenConnectionGuard { server, connection }
     }
 }
 
 impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
-        self.server.connections().remove(&self.line.id);
+        self.server.lock_connections().remove(&self.connection.id);
         self.server.metrics.open.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -688,7 +688,7 @@ pub struct GrpcStatus {
 }
 
 /// Responds with a gRPC status and no body ("trailers only").
-pub fn reject(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
+pub fn reject_with_status(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
     let mut response = Response::new(());
     let headers = response.headers_mut();
     headers.insert(

@@ -146,8 +146,8 @@ impl LocalCommand {
     /// # Errors
     /// The directory is not writable.
     pub fn submit(&self, dir: &Path) -> io::Result<()> {
-        remove(&dir.join(RESPONSE_FILE))?;
-        write(dir, REQUEST_FILE, &serde_json::to_string(self)?)
+        remove_if_exists(&dir.join(RESPONSE_FILE))?;
+        write_private_file(dir, REQUEST_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads the pending request, if there is one.
@@ -155,7 +155,7 @@ impl LocalCommand {
     /// # Errors
     /// The file cannot be read or is not a valid request.
     pub fn read_pending(dir: &Path) -> io::Result<Option<LocalCommand>> {
-        let text = read(&dir.join(REQUEST_FILE))?;
+        let text = read_if_exists(&dir.join(REQUEST_FILE))?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
     }
 }
@@ -171,8 +171,8 @@ impl LocalResponse {
             return Ok(());
         }
         // The request is removed first: once the response exists, the next command can write its own request.
-        remove(&dir.join(REQUEST_FILE))?;
-        write(dir, RESPONSE_FILE, &serde_json::to_string(self)?)
+        remove_if_exists(&dir.join(REQUEST_FILE))?;
+        write_private_file(dir, RESPONSE_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads and removes the node's response, if there is one.
@@ -181,15 +181,15 @@ impl LocalResponse {
     /// The file cannot be read or removed.
     pub fn take(dir: &Path) -> io::Result<Option<LocalResponse>> {
         let path = dir.join(RESPONSE_FILE);
-        let Some(text) = read(&path)? else { return Ok(None) };
-        remove(&path)?;
+        let Some(text) = read_if_exists(&path)? else { return Ok(None) };
+        remove_if_exists(&path)?;
         Ok(Some(serde_json::from_str(&text)?))
     }
 }
 
 /// Writes a file that only the owner of the directory can read. The owner is set explicitly, because the command may
 /// run as root and the node as another user.
-fn write(dir: &Path, name: &str, text: &str) -> io::Result<()> {
+fn write_private_file(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     crate::atomic_file::replace(
         &dir.join(name),
         storage::platform::private_file_options(),
@@ -200,7 +200,7 @@ fn write(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     )
 }
 
-fn read(path: &Path) -> io::Result<Option<String>> {
+fn read_if_exists(path: &Path) -> io::Result<Option<String>> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -208,7 +208,7 @@ fn read(path: &Path) -> io::Result<Option<String>> {
     }
 }
 
-fn remove(path: &Path) -> io::Result<()> {
+fn remove_if_exists(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => Ok(()),
@@ -234,13 +234,13 @@ mod tests {
         assert_eq!(LocalCommand::read_pending(dir).unwrap().as_ref(), Some(&request));
         let mode = fs::metadata(dir.join(REQUEST_FILE)).unwrap().mode();
         assert_eq!(mode & 0o777, 0o600);
-        let answer = LocalResponse::Done(vec!["a".to_owned()]);
+        let response = LocalResponse::Done(vec!["a".to_owned()]);
         let other = LocalCommand::Users;
-        answer.write_response(&other, dir).unwrap();
+        response.write_response(&other, dir).unwrap();
         assert_eq!(LocalResponse::take(dir).unwrap(), None);
-        answer.write_response(&request, dir).unwrap();
+        response.write_response(&request, dir).unwrap();
         assert_eq!(LocalCommand::read_pending(dir).unwrap(), None);
-        assert_eq!(LocalResponse::take(dir).unwrap(), Some(answer));
+        assert_eq!(LocalResponse::take(dir).unwrap(), Some(response));
         assert_eq!(LocalResponse::take(dir).unwrap(), None);
     }
 

@@ -1,5 +1,5 @@
-//! Metrics of the server. [`names`] lists all of them, [`Page`] renders them as text, and [`Histogram`], [`Http`],
-//! [`Grpc`] and [`Push`] hold the counters that are updated for each request.
+//! Metrics of the server. [`names`] lists all of them, [`Page`] renders them as text, and [`Histogram`], [`HttpMetrics`],
+//! [`GrpcMetrics`] and [`ConfigPushMetrics`] hold the counters that are updated for each request.
 //!
 //! Log positions and queue lengths are not copied into metrics when they change. They are read from their owners when
 //! the metrics are requested (`service::metrics`).
@@ -13,9 +13,9 @@ pub mod process;
 mod push;
 mod render;
 
-pub use dns::{Dns, DnsOutcome};
-pub use grpc::{Grpc, Pushes};
+pub use dns::{DnsMetrics, DnsOutcome};
+pub use grpc::{GrpcMetrics, PushOutcomeCounters};
 pub use histogram::{Buckets, Histogram};
-pub use http::Http;
-pub use push::{NamingPush, Push, PushState};
+pub use http::HttpMetrics;
+pub use push::{NamingPushMetrics, ConfigPushMetrics, PushStatistics};
 pub use render::{Label, Page};

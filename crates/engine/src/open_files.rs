@@ -69,7 +69,7 @@ impl OpenFiles {
     }
 
     /// Counts a new connection until the returned guard is dropped. `None` if the connection must be rejected.
-    pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
+    pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<FileDescriptorPermit> {
         let all = self.connections_max();
         let own = (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX);
         let open = &mut *self.lock_counts();
@@ -81,7 +81,7 @@ impl OpenFiles {
             return None;
         }
         *mine += 1;
-        Some(OpenFile {
+        Some(FileDescriptorPermit {
             files: Arc::clone(self),
             protocol,
         })
@@ -106,12 +106,12 @@ impl OpenFiles {
 
 /// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
-pub struct OpenFile {
+pub struct FileDescriptorPermit {
     files: Arc<OpenFiles>,
     protocol: Protocol,
 }
 
-impl Drop for OpenFile {
+impl Drop for FileDescriptorPermit {
     fn drop(&mut self) {
         let mut open = self.files.lock_counts();
         match self.protocol {
@@ -125,7 +125,7 @@ impl Drop for OpenFile {
 mod tests {
     use super::*;
 
-    fn take_all(files: &Arc<OpenFiles>, protocol: Protocol) -> Vec<OpenFile> {
+    fn acquire_all_permits(files: &Arc<OpenFiles>, protocol: Protocol) -> Vec<FileDescriptorPermit> {
         std::iter::from_fn(|| files.try_acquire(protocol)).collect()
     }
 
@@ -134,10 +134,10 @@ mod tests {
         for (limit, all, own) in [(1_024, 512, 64), (4_096, 3_072, 384), (65_536, 64_512, 1_024)] {
             for (greedy, other) in [(Protocol::Grpc, Protocol::Http), (Protocol::Http, Protocol::Grpc)] {
                 let files = OpenFiles::new(Some(limit));
-                let greedy_ones = take_all(&files, greedy);
+                let greedy_ones = acquire_all_permits(&files, greedy);
                 assert_eq!(greedy_ones.len(), all - own, "with a limit of {limit}");
                 assert_eq!(files.connections_per_protocol_max(), all - own);
-                let mut others = take_all(&files, other);
+                let mut others = acquire_all_permits(&files, other);
                 assert_eq!(others.len(), own, "with a limit of {limit}");
                 others.pop();
                 assert!(
@@ -152,13 +152,13 @@ mod tests {
     #[test]
     fn closed_connections_release_permits() {
         let files = OpenFiles::new(Some(64));
-        let mut open = take_all(&files, Protocol::Http);
+        let mut open = acquire_all_permits(&files, Protocol::Http);
         assert!(files.try_acquire(Protocol::Http).is_none());
         open.pop();
         open.extend(files.try_acquire(Protocol::Http));
         assert_eq!(open.len(), 28);
         drop(open);
-        assert_eq!(take_all(&files, Protocol::Grpc).len(), 28);
+        assert_eq!(acquire_all_permits(&files, Protocol::Grpc).len(), 28);
     }
 
     #[test]

@@ -64,8 +64,8 @@ mod tests {
 
     #[test]
     fn windows_rejects_device_and_stream_names() {
-        let refused = "CON|con.yaml|Nul .txt|aux.tar.gz|COM1|lpt9.x|COM²|a:b|C:|..\\a|a*|a.|a |a\n";
-        for name in refused.split('|') {
+        let rejected = "CON|con.yaml|Nul .txt|aux.tar.gz|COM1|lpt9.x|COM²|a:b|C:|..\\a|a*|a.|a |a\n";
+        for name in rejected.split('|') {
             assert!(!is_valid_on_windows(name), "{name}");
         }
         for name in "app.yaml|CONFIG|console.yaml|a.con|com.example.App|COM10|配置 1".split('|') {

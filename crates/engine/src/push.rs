@@ -18,7 +18,7 @@
 //! every later change finds the client registered.
 //!
 //! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
-//! unacknowledged, [`RunningPushes`] those in progress, and [`Reminders`] those that were acknowledged but whose config
+//! unacknowledged, [`RunningPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but whose config
 //! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`NewClient`]
 //! is a client that has not registered its listeners yet.
 //!
@@ -50,9 +50,9 @@ pub use naming::{
 };
 pub use new_clients::NewClient;
 pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
-pub use pacing::{Pacing, coalescing_window};
+pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
-pub use reminders::Reminders;
+pub use reminders::RenotifySchedule;
 pub use running_pushes::RunningPushes;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
 pub use watch::Watch;

@@ -31,13 +31,13 @@ pub use self::env_file::{EnvFile, MalformedLine, parse as parse_env_file, strip_
 pub use self::external_auth::{
     CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
-pub use self::nacos::nacos_markdown;
+pub use self::nacos::nacos_variables_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
 pub use self::table::{
-    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, markdown, unsupported_markdown,
+    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown, unsupported_variables_markdown,
 };
-pub use self::value::{Secret, boolean, host_port, interval};
+pub use self::value::{Secret, parse_boolean, parse_host_port, parse_interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
@@ -325,7 +325,7 @@ pub enum LogFormat {
 
 /// The settings of a node, with the warnings for its operator.
 #[derive(Clone, Debug)]
-pub struct Loaded {
+pub struct LoadedSettings {
     /// The settings.
     pub settings: Settings,
     /// Warnings about unknown names and settings without effect. They are logged after logging has started. They
@@ -345,7 +345,7 @@ pub fn read(
     environment: BTreeMap<String, String>,
     file: Option<&Path>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<Loaded, Mistakes> {
+) -> Result<LoadedSettings, Mistakes> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
     sources.detect_existing_data(|dir| {
@@ -360,7 +360,7 @@ pub fn read(
         printed.push_str(&format!("# warning: {warning}\n"));
     }
     sources.finish()?;
-    Ok(Loaded {
+    Ok(LoadedSettings {
         settings,
         warnings,
         printed,

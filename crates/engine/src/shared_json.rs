@@ -66,7 +66,7 @@ impl From<Bytes> for SharedJson {
 }
 
 impl SharedJson {
-    /// Creates a JSON value whose first `shared_bytes` are the shared prefix, which [`SharedJson::with_rest`]
+    /// Creates a JSON value whose first `shared_bytes` are the shared prefix, which [`SharedJson::with_suffix`]
     /// keeps.
     pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
         let large = (shared_bytes >= SHARED_JSON_BYTES_MIN).then(|| {
@@ -80,7 +80,7 @@ impl SharedJson {
 
     /// Returns the same shared prefix with a different suffix.
     #[must_use]
-    pub fn with_rest(&self, rest: Bytes) -> SharedJson {
+    pub fn with_suffix(&self, rest: Bytes) -> SharedJson {
         SharedJson {
             large: self.large.clone(),
             rest,
@@ -93,7 +93,7 @@ impl SharedJson {
     }
 
     /// Everything after the shared prefix.
-    pub fn rest(&self) -> &Bytes {
+    pub fn suffix(&self) -> &Bytes {
         &self.rest
     }
 
@@ -244,7 +244,7 @@ mod tests {
     async fn per_client_bytes_wrap_shared_blocks() {
         for json in [sample_instance_list(2_000), sample_instance_list(20_000)] {
             assert!(json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
-            let later = json.with_rest("8]".into());
+            let later = json.with_suffix("8]".into());
             later.compress().await;
             assert!(!json.needs_compression());
             let plain = json.shared_prefix().expect("a large list");

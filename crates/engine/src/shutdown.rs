@@ -34,7 +34,7 @@ impl Shutdown {
 
     /// Spawns a task that is dropped at its current `await` when the signal is triggered. For loops that can be
     /// interrupted at any `await`.
-    pub fn spawn_while_running(&self, task: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn_until_shutdown(&self, task: impl Future<Output = ()> + Send + 'static) {
         let token = self.token.clone();
         drop(self.spawn(async move {
             let _stopped = token.run_until_cancelled_owned(task).await;
@@ -104,7 +104,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn loop_is_dropped_on_shutdown() {
         let shutdown = Shutdown::new();
-        shutdown.spawn_while_running(std::future::pending());
+        shutdown.spawn_until_shutdown(std::future::pending());
         shutdown.begin();
         assert!(shutdown.wait_for_tasks(Duration::from_secs(1)).await);
     }

@@ -32,7 +32,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     let text = filter;
     let filter = EnvFilter::try_new(with_default_levels(filter))
         .map_err(|error| format!("invalid log filter {filter:?}: {error}"))?;
-    let (writer, guard) = writer(io::stderr());
+    let (writer, guard) = spawn_log_writer(io::stderr());
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(writer)
@@ -54,7 +54,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     }
     .map_err(|error| error.to_string())?;
     limit_library_logs();
-    let levels = Levels {
+    let levels = LogLevels {
         text: text.to_owned(),
         set: BTreeMap::new(),
         reload,
@@ -72,7 +72,7 @@ fn limit_library_logs() {
 type FilterReloadFn = dyn Fn(EnvFilter) -> Result<(), tracing_subscriber::reload::Error> + Send;
 
 /// Log levels changed while the server runs.
-struct Levels {
+struct LogLevels {
     /// The filter from the settings.
     text: String,
     /// Changed levels by module.
@@ -81,7 +81,7 @@ struct Levels {
 }
 
 /// The log levels. Process-wide, like the `tracing` subscriber; `None` before [`start`].
-static LEVELS: Mutex<Option<Levels>> = Mutex::new(None);
+static LEVELS: Mutex<Option<LogLevels>> = Mutex::new(None);
 
 /// Maps prefixes of Nacos logger names to the corresponding modules.
 const LOGGERS: &[(&str, &[&str])] = &[
@@ -151,14 +151,14 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
 /// Adds default levels, which `filter` can override. The HTTP/2 library logs a warning for each connection with too
 /// many resets, without its address, so any client could fill the disk with them.
 fn with_default_levels(filter: &str) -> String {
-    let in_this_crate = filter.split(',').filter_map(crate_directive);
+    let in_this_crate = filter.split(',').filter_map(engine_filter_directive);
     let below = in_this_crate.fold(String::new(), |below, directive| below + "," + &directive);
     format!("h2=error,{filter}{below}")
 }
 
 /// Translates a filter directive to the modules of this crate. In filters and log lines they appear under `rnacos`,
 /// like all other modules of the server.
-fn crate_directive(directive: &str) -> Option<String> {
+fn engine_filter_directive(directive: &str) -> Option<String> {
     let inner = directive.trim().strip_prefix("rnacos")?;
     if let Some(inner) = inner.strip_prefix("::grpc") {
         let inner = inner.strip_prefix("::listener").unwrap_or(inner);
@@ -167,8 +167,8 @@ fn crate_directive(directive: &str) -> Option<String> {
     Some(format!("engine{inner}"))
 }
 
-/// The name under which log lines show a module of this crate; see [`crate_directive`].
-fn public_target(target: &str) -> Option<String> {
+/// The name under which log lines show a module of this crate; see [`engine_filter_directive`].
+fn displayed_log_target(target: &str) -> Option<String> {
     let inner = target.strip_prefix("engine::")?;
     let place = if inner.starts_with("listener") {
         "grpc::"
@@ -187,23 +187,23 @@ pub fn dropped_lines() -> u64 {
 static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 
 /// Creates a writer and the thread that writes its lines to `sink`.
-pub fn writer(sink: impl Write + Send + 'static) -> (Writer, Guard) {
+pub fn spawn_log_writer(sink: impl Write + Send + 'static) -> (LogWriterFactory, Guard) {
     let (lines, queue) = sync_channel(QUEUE_LINES_MAX);
     let done = Arc::new(AtomicBool::new(false));
     let thread = std::thread::Builder::new()
         .name("log-sink".to_owned())
         .spawn({
             let done = Arc::clone(&done);
-            move || drain(&queue, sink, &done)
+            move || run_log_writer(&queue, sink, &done)
         })
         .ok();
     let last = lines.clone();
-    (Writer { lines }, Guard { done, last, thread })
+    (LogWriterFactory { lines }, Guard { done, last, thread })
 }
 
 /// Creates a [`LogLineWriter`] for each event. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Writer {
+pub struct LogWriterFactory {
     lines: SyncSender<Vec<u8>>,
 }
 
@@ -215,7 +215,7 @@ pub struct LogLineWriter {
     renamed: Option<(String, String)>,
 }
 
-impl<'a> MakeWriter<'a> for Writer {
+impl<'a> MakeWriter<'a> for LogWriterFactory {
     type Writer = LogLineWriter;
 
     fn make_writer(&'a self) -> LogLineWriter {
@@ -229,7 +229,7 @@ impl<'a> MakeWriter<'a> for Writer {
         let target = event.target();
         LogLineWriter {
             lines: self.lines.clone(),
-            renamed: public_target(target).map(|shown| (target.to_owned(), shown)),
+            renamed: displayed_log_target(target).map(|shown| (target.to_owned(), shown)),
         }
     }
 }
@@ -300,7 +300,7 @@ impl Drop for Guard {
 
 /// Runs on the thread that writes to `sink`. Exits when `done` is set and the queue is empty, or when all writers are
 /// dropped.
-fn drain(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
+fn run_log_writer(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
     let mut reported = DROPPED_LOG_LINES.load(Ordering::Relaxed);
     loop {
         let line = if done.load(Ordering::Acquire) {
@@ -347,9 +347,9 @@ mod tests {
         }
     }
 
-    struct Sink(mpsc::Sender<Vec<u8>>);
+    struct RecordingSink(mpsc::Sender<Vec<u8>>);
 
-    impl Write for Sink {
+    impl Write for RecordingSink {
         fn write(&mut self, line: &[u8]) -> io::Result<usize> {
             self.0.send(line.to_vec()).map_err(io::Error::other)?;
             Ok(line.len())
@@ -389,20 +389,20 @@ mod tests {
             assert_eq!(with_default_levels(given), format!("h2=error,{given},{added}"));
         }
         assert_eq!(
-            public_target("engine::cluster::door").as_deref(),
+            displayed_log_target("engine::cluster::door").as_deref(),
             Some("rnacos::cluster::door")
         );
         assert_eq!(
-            public_target("engine::listener").as_deref(),
+            displayed_log_target("engine::listener").as_deref(),
             Some("rnacos::grpc::listener")
         );
-        assert_eq!(public_target("rnacos::http"), None);
+        assert_eq!(displayed_log_target("rnacos::http"), None);
     }
 
     #[test]
     fn log_line_shows_module_under_rnacos() {
         let (sender, lines) = mpsc::channel();
-        let (writer, guard) = writer(Sink(sender));
+        let (writer, guard) = spawn_log_writer(RecordingSink(sender));
         let subscriber = tracing_subscriber::fmt()
             .with_writer(writer)
             .with_ansi(false)
@@ -419,7 +419,7 @@ mod tests {
     #[test]
     fn blocked_sink_does_not_block_logging() {
         let (release, gate) = mpsc::channel();
-        let (writer, guard) = writer(BlockedSink(gate));
+        let (writer, guard) = spawn_log_writer(BlockedSink(gate));
         let before = dropped_lines();
         for _ in 0..QUEUE_LINES_MAX + 100 {
             let mut line = writer.make_writer();
@@ -435,7 +435,7 @@ mod tests {
     #[test]
     fn lines_arrive_intact_and_in_order() {
         let (sender, lines) = mpsc::channel();
-        let (writer, guard) = writer(Sink(sender));
+        let (writer, guard) = spawn_log_writer(RecordingSink(sender));
         for n in 0..3 {
             writeln!(writer.make_writer(), "{n}").expect("a log line never fails");
         }

@@ -137,9 +137,9 @@ impl Tls {
     /// # Errors
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
     pub fn load_with_fallback(files: Files, protocol: Protocol, dir: Option<&Path>) -> Result<Tls, TlsError> {
-        let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
+        let kept = |name: &str, files: &[PathBuf], reason: &TlsError| {
             let contents = saved_copies::load(&saved_copy_path(dir?, name), files)?;
-            error!("failed to load the TLS files; using the saved copy of the previous ones: {why}");
+            error!("failed to load the TLS files; using the saved copy of the previous ones: {reason}");
             Some(contents)
         };
         let pair = vec![files.certificates.clone(), files.key.clone()];
@@ -147,14 +147,14 @@ impl Tls {
         let pair = Reloadable::load_with_fallback(
             pair.clone(),
             move || CertificateKeyPair::read(&read.certificates, &read.key),
-            |why| CertificateKeyPair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
+            |reason| CertificateKeyPair::decode(kept(protocol.name(), &pair, reason)?.try_into().ok()?).ok(),
         )?;
         let clients = files.client_authorities.clone().map(|file| {
             let files = vec![file.clone()];
             let loaded = Reloadable::load_with_fallback(
                 files.clone(),
                 move || ClientCaBundle::read(&file),
-                |why| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, why)?.pop()?).ok(),
+                |reason| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, reason)?.pop()?).ok(),
             );
             loaded.map(Arc::new)
         });

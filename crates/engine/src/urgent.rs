@@ -43,7 +43,7 @@ struct UrgentTask {
 ///
 /// # Cancel safety
 /// Dropping the future drops `work`.
-pub async fn run_urgent(work: impl Future<Output = ()> + Send + 'static) {
+pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) {
     let (work, runtime) = (Box::pin(work), Handle::current());
     // A single-threaded runtime may run in virtual time, and its owner does not expect a second thread.
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
@@ -60,7 +60,7 @@ pub async fn run_urgent(work: impl Future<Output = ()> + Send + 'static) {
     SPARE_THREAD.call_once(|| {
         if let Err(error) = std::thread::Builder::new()
             .name("urgent".to_owned())
-            .spawn(run_spare_thread)
+            .spawn(run_standby_thread)
         {
             tracing::warn!(%error, "failed to start the standby thread for Raft tasks: a flood of requests may cause a leader election");
         }
@@ -109,7 +109,7 @@ impl Wake for UrgentTask {
 }
 
 /// Main loop of the standby thread. It runs until the process exits.
-fn run_spare_thread() {
+fn run_standby_thread() {
     loop {
         std::thread::sleep(STARVATION_CHECK_INTERVAL);
         let overdue = ready_tasks()

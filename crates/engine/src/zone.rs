@@ -82,7 +82,7 @@ pub struct ResponseBuffers {
 
 impl ResponseBuffers {
     /// The last response; empty if the message was dropped.
-    pub fn answer(&self) -> &[u8] {
+    pub fn last_response(&self) -> &[u8] {
         &self.bytes
     }
 }
@@ -106,7 +106,7 @@ impl Zone {
     pub fn answer(
         &self,
         message: &[u8],
-        asker: IpAddr,
+        client_ip: IpAddr,
         transport: Transport<'_>,
         scratch: &mut ResponseBuffers,
         look_up: impl FnOnce(&str) -> Lookup,
@@ -124,7 +124,7 @@ impl Zone {
         let mut answering = ResponseBuilder {
             zone: self,
             kind: question.query.query_type(),
-            asker: asker.to_canonical(),
+            client_ip: client_ip.to_canonical(),
             is_udp,
             is_dropped: false,
             reply: Reply::begin(&question, bytes_max, &mut scratch.bytes),
@@ -142,9 +142,9 @@ impl Zone {
             scratch.bytes.clear();
             return outcome;
         }
-        let ResponseBuilder { mut reply, asker, .. } = answering;
+        let ResponseBuilder { mut reply, client_ip, .. } = answering;
         if let Transport::Udp { budgets, now_ms } = transport
-            && !budgets.try_charge_response(now_ms, asker, message.len(), reply.size_bytes())
+            && !budgets.try_charge_response(now_ms, client_ip, message.len(), reply.size_bytes())
         {
             reply.drop_records();
             outcome = Outcome::Limited;
@@ -172,7 +172,7 @@ fn rejection_code(question: &Question) -> Option<ResponseCode> {
 struct ResponseBuilder<'a> {
     zone: &'a Zone,
     kind: RecordType,
-    asker: IpAddr,
+    client_ip: IpAddr,
     is_udp: bool,
     is_dropped: bool,
     reply: Reply<'a>,
@@ -191,11 +191,11 @@ impl ResponseBuilder<'_> {
             }
         } else {
             match look_up(name) {
-                Lookup::Found(DnsEntry::Service(service) | DnsEntry::Ports(service))
+                Lookup::Found(DnsEntry::Service(service) | DnsEntry::Srv(service))
                     if self.kind == RecordType::SRV =>
                 {
                     let ports = &service.targets().ports;
-                    let is_whole = self.srv.write(self.zone, ports, self.asker, &mut self.reply);
+                    let is_whole = self.srv.write(self.zone, ports, self.client_ip, &mut self.reply);
                     // Over TCP the truncation flag would make resolvers discard the only response that they can get.
                     if !is_whole && self.is_udp {
                         self.reply.mark_truncated();
@@ -206,10 +206,10 @@ impl ResponseBuilder<'_> {
                     self.write_address_records(RecordType::A, &service.targets().v4);
                     self.write_address_records(RecordType::AAAA, &service.targets().v6);
                 }
-                Lookup::Found(DnsEntry::Ports(_) | DnsEntry::Above) => {}
+                Lookup::Found(DnsEntry::Srv(_) | DnsEntry::EmptyNonTerminal) => {}
                 // This name exists, because the names that encode IP addresses are its subdomains.
                 _ if name == dns::ADDRESS_PARENT_LABEL => {}
-                Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative(ResponseCode::NXDomain),
+                Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative_response(ResponseCode::NXDomain),
                 Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
                 Lookup::Absent => {
                     self.is_dropped = true;
@@ -220,15 +220,15 @@ impl ResponseBuilder<'_> {
         }
         match self.reply.has_answers() {
             true => Outcome::Answered,
-            false => self.reply.write_negative(ResponseCode::NoError),
+            false => self.reply.write_negative_response(ResponseCode::NoError),
         }
     }
 
     /// Writes the records of the zone apex.
     fn write_apex_records(&mut self) {
         match self.kind {
-            RecordType::SOA | RecordType::ANY => self.reply.answer_soa(),
-            RecordType::NS => self.reply.answer_ns(self.zone),
+            RecordType::SOA | RecordType::ANY => self.reply.write_soa_answer(),
+            RecordType::NS => self.reply.write_ns_answer(self.zone),
             _ => {}
         }
     }
@@ -254,11 +254,11 @@ impl ResponseBuilder<'_> {
             self.order.extend(index::sample(random, all.len(), fitting));
         } else {
             self.order
-                .extend(ring_indexes_for_client(self.asker, all).take(fitting));
+                .extend(ring_indexes_for_client(self.client_ip, all).take(fitting));
         }
         self.order.shuffle(random);
         for address in self.order.iter().filter_map(|place| all.get(*place)) {
-            self.reply.answer_address((*address).into(), self.zone.ttl_s);
+            self.reply.write_address_answer((*address).into(), self.zone.ttl_s);
         }
     }
 }

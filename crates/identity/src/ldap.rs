@@ -46,7 +46,7 @@ pub struct LdapAuthenticator {
     cache: Mutex<Cache>,
     single_flight: SingleFlight,
     /// When and why the directory last failed to respond. `None` while it responds.
-    silence: Mutex<Option<(Instant, String)>>,
+    last_failure: Mutex<Option<(Instant, String)>>,
     /// Time of the last failure for individual users, by lower-case name.
     failed_users: Mutex<HashMap<String, Instant>>,
 }
@@ -56,13 +56,13 @@ pub struct LdapAuthenticator {
 pub enum LdapOutcome {
     /// The credentials are valid for the account with this ID. Its login data was passed to the caller, in
     /// this call or an earlier one.
-    Proven(Box<str>),
+    Authenticated(Box<str>),
     /// The credentials are invalid.
     Refused,
     /// The directory has just reported that the account that had this name is deleted or disabled.
-    Gone,
+    AccountRemoved,
     /// The directory is unresponsive, and has never verified these credentials.
-    Silent,
+    Unavailable,
 }
 
 impl LdapAuthenticator {
@@ -75,7 +75,7 @@ impl LdapAuthenticator {
             directory: Arc::new(LdapClient::new(settings)?),
             cache: Mutex::default(),
             single_flight: SingleFlight::default(),
-            silence: Mutex::default(),
+            last_failure: Mutex::default(),
             failed_users: Mutex::default(),
         })
     }
@@ -100,46 +100,46 @@ impl LdapAuthenticator {
         if password.is_empty() || !is_valid_user_name(user) {
             return Ok(LdapOutcome::Refused);
         }
-        if let Some(verdict) = self.cached_verdict(user, password) {
+        if let Some(verdict) = self.cached_outcome(user, password) {
             return Ok(verdict);
         }
         let deadline = clock::now() + LOGIN_TIMEOUT;
-        let waiter = self.single_flight.join(self.cache().cache_key(user, password));
+        let waiter = self.single_flight.join(self.lock_cache().cache_key(user, password));
         let Ok(_turn) = timeout_at(deadline, waiter.acquire()).await else {
             return Ok(self.fallback_outcome(user, password));
         };
         // The previous lock holder may have cached the result.
-        if let Some(verdict) = self.cached_verdict(user, password) {
+        if let Some(verdict) = self.cached_outcome(user, password) {
             return Ok(verdict);
         }
         if self.is_backing_off(user) {
             return Ok(self.fallback_outcome(user, password));
         }
         match self.directory.authenticate(user, password, id, deadline).await {
-            Ok(LdapQueryResult::Proven(login)) => {
+            Ok(LdapQueryResult::Authenticated(login)) => {
                 self.record_success();
-                let id: Box<str> = login.company.account.id.as_ref().into();
+                let id: Box<str> = login.external.account.id.as_ref().into();
                 enter(login).await?;
-                self.cache().insert_valid(user, password, &id, clock::now());
-                Ok(LdapOutcome::Proven(id))
+                self.lock_cache().insert_valid(user, password, &id, clock::now());
+                Ok(LdapOutcome::Authenticated(id))
             }
-            Ok(refusal @ (LdapQueryResult::Refused | LdapQueryResult::Gone)) => {
+            Ok(rejection @ (LdapQueryResult::Refused | LdapQueryResult::AccountRemoved)) => {
                 self.record_success();
-                self.cache().insert_invalid(user, password, clock::now());
-                let is_gone = id.is_some() && refusal == LdapQueryResult::Gone;
+                self.lock_cache().insert_invalid(user, password, clock::now());
+                let is_gone = id.is_some() && rejection == LdapQueryResult::AccountRemoved;
                 Ok(if is_gone {
-                    LdapOutcome::Gone
+                    LdapOutcome::AccountRemoved
                 } else {
                     LdapOutcome::Refused
                 })
             }
             Err(LdapQueryError::Busy) => Ok(self.fallback_outcome(user, password)),
-            Err(LdapQueryError::ForThisUser(why)) => {
-                self.record_user_failure(user, &why);
+            Err(LdapQueryError::UserSpecific(reason)) => {
+                self.record_user_failure(user, &reason);
                 Ok(self.fallback_outcome(user, password))
             }
-            Err(LdapQueryError::Silent(why)) => {
-                self.record_failure(why);
+            Err(LdapQueryError::Unavailable(reason)) => {
+                self.record_failure(reason);
                 Ok(self.fallback_outcome(user, password))
             }
         }
@@ -147,80 +147,80 @@ impl LdapAuthenticator {
 
     /// True if the result is known without querying the directory.
     pub fn is_cached(&self, user: &str, password: &str) -> bool {
-        password.is_empty() || !is_valid_user_name(user) || self.cached_verdict(user, password).is_some()
+        password.is_empty() || !is_valid_user_name(user) || self.cached_outcome(user, password).is_some()
     }
 
     /// Evicts credentials from the cache, because the caller no longer knows their account.
     pub fn evict_credentials(&self, user: &str, password: &str) {
-        self.cache().evict_credentials(user, password);
+        self.lock_cache().evict_credentials(user, password);
     }
 
     /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.
-    pub fn failure(&self) -> Option<String> {
-        self.last_failure().as_ref().map(|(_, why)| why.clone())
+    pub fn unavailability_reason(&self) -> Option<String> {
+        self.lock_last_failure().as_ref().map(|(_, reason)| reason.clone())
     }
 
-    fn cached_verdict(&self, user: &str, password: &str) -> Option<LdapOutcome> {
-        match self.cache().get(user, password, clock::now())? {
-            CachedResult::Right(id) => Some(LdapOutcome::Proven(id)),
-            CachedResult::Wrong => Some(LdapOutcome::Refused),
-            CachedResult::Old(_) => None,
+    fn cached_outcome(&self, user: &str, password: &str) -> Option<LdapOutcome> {
+        match self.lock_cache().get(user, password, clock::now())? {
+            CachedResult::Valid(id) => Some(LdapOutcome::Authenticated(id)),
+            CachedResult::Invalid => Some(LdapOutcome::Refused),
+            CachedResult::Stale(_) => None,
         }
     }
 
     /// Returns the cached result, as a fallback while the directory is unresponsive.
     fn fallback_outcome(&self, user: &str, password: &str) -> LdapOutcome {
-        match self.cache().get(user, password, clock::now()) {
-            Some(CachedResult::Right(id) | CachedResult::Old(id)) => LdapOutcome::Proven(id),
-            Some(CachedResult::Wrong) => LdapOutcome::Refused,
-            None => LdapOutcome::Silent,
+        match self.lock_cache().get(user, password, clock::now()) {
+            Some(CachedResult::Valid(id) | CachedResult::Stale(id)) => LdapOutcome::Authenticated(id),
+            Some(CachedResult::Invalid) => LdapOutcome::Refused,
+            None => LdapOutcome::Unavailable,
         }
     }
 
     fn is_backing_off(&self, user: &str) -> bool {
-        let of_all = self.last_failure().as_ref().map(|(since, _)| *since);
-        let of_user = self.failed_users().get(&user.to_lowercase()).copied();
+        let of_all = self.lock_last_failure().as_ref().map(|(since, _)| *since);
+        let of_user = self.lock_failed_users().get(&user.to_lowercase()).copied();
         of_all
             .max(of_user)
             .is_some_and(|since| clock::now() < since + BACKOFF)
     }
 
     fn record_success(&self) {
-        if self.last_failure().take().is_some() {
+        if self.lock_last_failure().take().is_some() {
             tracing::info!("LDAP server is available again");
         }
     }
 
-    fn record_failure(&self, why: String) {
-        let mut silence = self.last_failure();
-        if silence.as_ref().is_none_or(|(_, before)| *before != why) {
+    fn record_failure(&self, reason: String) {
+        let mut silence = self.lock_last_failure();
+        if silence.as_ref().is_none_or(|(_, before)| *before != reason) {
             tracing::warn!(
-                "LDAP server is unavailable: {why}. Local users, and users that LDAP authenticated within the last \
+                "LDAP server is unavailable: {reason}. Local users, and users that LDAP authenticated within the last \
                  12 hours, can still log in"
             );
         }
-        *silence = Some((clock::now(), why));
+        *silence = Some((clock::now(), reason));
     }
 
-    fn record_user_failure(&self, user: &str, why: &str) {
-        tracing::warn!("LDAP request for user {user} failed: {why}");
-        let (now, mut failed) = (clock::now(), self.failed_users());
+    fn record_user_failure(&self, user: &str, reason: &str) {
+        tracing::warn!("LDAP request for user {user} failed: {reason}");
+        let (now, mut failed) = (clock::now(), self.lock_failed_users());
         failed.retain(|_, since| now < *since + BACKOFF);
         if failed.len() < FAILED_USERS_MAX {
             failed.insert(user.to_lowercase(), now);
         }
     }
 
-    fn failed_users(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
+    fn lock_failed_users(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
         self.failed_users.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn cache(&self) -> MutexGuard<'_, Cache> {
+    fn lock_cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn last_failure(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
-        self.silence.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_last_failure(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
+        self.last_failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

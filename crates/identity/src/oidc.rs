@@ -26,10 +26,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use self::flow::Flow;
-pub use self::flow::{FlowKey, LOGIN_COOKIE_TTL_S, flow_key};
-use self::provider::{Outcome, Provider, sanitize_for_log};
-use self::token::{Claims, UnverifiedToken, claim, string_values};
+use self::flow::LoginFlow;
+pub use self::flow::{FlowKey, LOGIN_COOKIE_TTL_S, derive_flow_key};
+use self::provider::{ProviderResult, Provider, sanitize_for_log};
+use self::token::{Claims, UnverifiedToken, find_claim, string_values};
 use crate::SetUpError;
 use domain::access::{Account, ExternalLogin, ExternalUser};
 use engine::clock;
@@ -50,14 +50,14 @@ pub struct OidcAuthenticator {
     settings: Oidc,
     provider: Provider,
     /// Verified application tokens, by hash.
-    programs: Mutex<HashMap<[u8; 32], CachedToken>>,
+    token_cache: Mutex<HashMap<[u8; 32], CachedToken>>,
     /// Why the provider is unresponsive; `None` while it responds.
     failure: Mutex<Option<String>>,
 }
 
 #[derive(Clone, Debug)]
 struct CachedToken {
-    program: OidcApplication,
+    application: OidcApplication,
     until_s: u64,
 }
 
@@ -67,12 +67,12 @@ pub struct OidcApplication {
     /// Client ID of the application.
     pub name: Arc<str>,
     /// The user on whose behalf the application acts; `None` for a client credentials token.
-    pub person: Option<OidcUser>,
+    pub user: Option<OidcUser>,
     /// Roles mapped from the groups in the token. A client credentials token also gets the roles mapped to
     /// `client:NAME`.
     pub roles: Arc<[Arc<str>]>,
     /// Expiry of the token, as Unix time in seconds.
-    pub ends_s: u64,
+    pub expires_s: u64,
 }
 
 /// A user who has logged in to an application.
@@ -122,10 +122,10 @@ pub struct CompletedLogin {
 pub enum OidcError {
     /// The provider is unresponsive.
     #[error("the identity provider is unavailable")]
-    Silent,
+    Unavailable,
     /// The login took too long, or was started in another browser.
     #[error("the login timed out")]
-    Late,
+    TimedOut,
     /// The provider rejected the login.
     #[error("the identity provider rejected the login")]
     Refused,
@@ -143,7 +143,7 @@ impl OidcAuthenticator {
         Ok(OidcAuthenticator {
             provider: Provider::new(settings, proxy).map_err(SetUpError)?,
             settings: settings.clone(),
-            programs: Mutex::default(),
+            token_cache: Mutex::default(),
             failure: Mutex::default(),
         })
     }
@@ -154,7 +154,7 @@ impl OidcAuthenticator {
     /// The provider is unresponsive.
     pub async fn begin_login(&self, key: &FlowKey, page: &str) -> Result<LoginRedirect, OidcError> {
         let description = self.track_availability(self.provider.fresh_metadata().await)?;
-        let flow = Flow::begin(page, now_s());
+        let flow = LoginFlow::begin(page, now_s());
         let query: [(&str, &str); 8] = [
             ("response_type", "code"),
             ("client_id", &self.settings.client_id),
@@ -162,11 +162,11 @@ impl OidcAuthenticator {
             ("scope", &self.settings.scopes),
             ("state", &flow.state(key)),
             ("nonce", &flow.nonce(key)),
-            ("code_challenge", &flow.challenge(key)),
+            ("code_challenge", &flow.pkce_challenge(key)),
             ("code_challenge_method", "S256"),
         ];
         Ok(LoginRedirect {
-            url: with_query(&description.authorization_endpoint, &query),
+            url: append_query_params(&description.authorization_endpoint, &query),
             cookie: flow.cookie().to_owned(),
         })
     }
@@ -182,15 +182,15 @@ impl OidcAuthenticator {
     ) -> Result<CompletedLogin, OidcError> {
         let flow = back
             .cookie
-            .and_then(|cookie| Flow::resume(cookie, now_s()))
-            .ok_or(OidcError::Late)?;
+            .and_then(|cookie| LoginFlow::resume(cookie, now_s()))
+            .ok_or(OidcError::TimedOut)?;
         // CSRF protection: only this browser has the cookie, so a user cannot be tricked into completing another user's
         // login.
         if !back
             .state
             .is_some_and(|state| constant_time_eq(state, &flow.state(key)))
         {
-            return Err(OidcError::Late);
+            return Err(OidcError::TimedOut);
         }
         if let settings::Provider::Issuer(issuer) = &self.settings.provider
             && back.issuer.is_some_and(|other| other != issuer)
@@ -204,7 +204,7 @@ impl OidcAuthenticator {
             return Err(OidcError::Refused);
         }
         let code = back.code.ok_or(OidcError::Refused)?;
-        let (verifier, url) = (flow.verifier(key), &self.settings.redirect_url);
+        let (verifier, url) = (flow.pkce_verifier(key), &self.settings.redirect_url);
         let tokens = self.provider.exchange_code(code, &verifier, url).await;
         let tokens = self.track_availability(tokens)?.ok_or(OidcError::Refused)?;
         let login = match &self.settings.provider {
@@ -216,7 +216,7 @@ impl OidcAuthenticator {
         };
         Ok(CompletedLogin {
             login,
-            page: flow.page().to_owned(),
+            page: flow.return_page().to_owned(),
         })
     }
 
@@ -227,11 +227,11 @@ impl OidcAuthenticator {
         token: &UnverifiedToken<'_>,
         issuer: &str,
     ) -> Result<Result<Claims, token::InvalidProviderToken>, OidcError> {
-        if let Err(why) = token.check_algorithm() {
-            return Ok(Err(why));
+        if let Err(reason) = token.check_algorithm() {
+            return Ok(Err(reason));
         }
         let keys = self.track_availability(self.provider.keys_containing_id(token.key_id()).await)?;
-        let checked = token.check(&keys, issuer, now_s());
+        let checked = token.verify(&keys, issuer, now_s());
         if !matches!(
             checked,
             Err(token::InvalidProviderToken::Signature | token::InvalidProviderToken::NoKey)
@@ -240,7 +240,7 @@ impl OidcAuthenticator {
         }
         // The provider may have replaced a key and kept its ID.
         let keys = self.track_availability(self.provider.refresh_keys().await)?;
-        Ok(token.check(&keys, issuer, now_s()))
+        Ok(token.verify(&keys, issuer, now_s()))
     }
 
     async fn login_from_id_token(
@@ -257,8 +257,8 @@ impl OidcAuthenticator {
         let checked = self.verify_token(&token, issuer).await?;
         let checked = checked.and_then(|claims| claims.validate_id_token(&self.settings.client_id, nonce));
         let Claims(claims) =
-            checked.map_err(|why| invalid_response_error(&format!("invalid ID token: {why}")))?;
-        let has = |name: &String| claim(&claims, name).is_some();
+            checked.map_err(|reason| invalid_response_error(&format!("invalid ID token: {reason}")))?;
+        let has = |name: &String| find_claim(&claims, name).is_some();
         let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
         let access_token = tokens["access_token"].as_str().filter(|_| !is_whole);
@@ -297,7 +297,7 @@ impl OidcAuthenticator {
     }
 
     fn build_login(&self, id: &str, claims: &[&Value]) -> Result<ExternalLogin, OidcError> {
-        let find = |name: &str| claims.iter().find_map(|claims| claim(claims, name));
+        let find = |name: &str| claims.iter().find_map(|claims| find_claim(claims, name));
         let text = |name: &str| {
             find(name)
                 .and_then(Value::as_str)
@@ -324,16 +324,16 @@ impl OidcAuthenticator {
         let shown = text(&self.settings.display_name_claim).unwrap_or(user);
         Ok(ExternalLogin {
             user: user.trim().to_lowercase().into(),
-            company: ExternalUser {
+            external: ExternalUser {
                 account: Account {
                     source: self.settings.provider.source().into(),
                     id: id.into(),
                     name: sanitize_for_log(shown).into(),
                 },
                 roles: self.roles(&groups_from_claim(groups)),
-                lacks_groups: is_missing,
+                groups_missing: is_missing,
                 login_ms: clock::wall_ms(),
-                has_left: false,
+                is_deactivated: false,
             },
         })
     }
@@ -362,34 +362,34 @@ impl OidcAuthenticator {
         let hash: [u8; 32] = Sha256::digest(token).into();
         let now_s = now_s();
         if let Some(known) = self
-            .token_cache()
+            .lock_token_cache()
             .get(&hash)
             .filter(|known| now_s < known.until_s)
         {
-            return Some(Ok(known.program.clone()));
+            return Some(Ok(known.application.clone()));
         }
         let issuer = self.settings.provider.source();
-        let unchecked = UnverifiedToken::parse(token).filter(|token| token.claims_issuer(issuer))?;
+        let unchecked = UnverifiedToken::parse(token).filter(|token| token.has_issuer(issuer))?;
         let Ok(checked) = self.verify_token(&unchecked, issuer).await else {
-            return Some(Err(AccessTokenError::Silent));
+            return Some(Err(AccessTokenError::Unavailable));
         };
         Some(
             match checked.and_then(|claims| self.application_from_claims(&claims, audience)) {
                 Ok(program) => {
-                    let mut programs = self.token_cache();
+                    let mut programs = self.lock_token_cache();
                     if programs.len() >= CACHED_TOKENS_MAX {
                         programs.clear();
                     }
                     let known = CachedToken {
-                        program: program.clone(),
-                        until_s: program.ends_s.min(now_s + TOKEN_CACHE_TTL_S),
+                        application: program.clone(),
+                        until_s: program.expires_s.min(now_s + TOKEN_CACHE_TTL_S),
                     };
                     programs.insert(hash, known);
                     Ok(program)
                 }
                 Err(token::InvalidProviderToken::Expired) => Err(AccessTokenError::Expired),
-                Err(why) => {
-                    tracing::warn!(target: "rnacos::audit", "rejected a token from the identity provider: {why}");
+                Err(reason) => {
+                    tracing::warn!(target: "rnacos::audit", "rejected a token from the identity provider: {reason}");
                     Err(AccessTokenError::Refused)
                 }
             },
@@ -402,7 +402,7 @@ impl OidcAuthenticator {
         audience: &str,
     ) -> Result<OidcApplication, token::InvalidProviderToken> {
         let name = claims.validate_access_token(audience)?;
-        let mut groups = groups_from_claim(claim(&claims.0, &self.settings.groups_claim));
+        let mut groups = groups_from_claim(find_claim(&claims.0, &self.settings.groups_claim));
         // Application tokens also have `sub` and `oid`, so these claims do not indicate a user.
         let mut user_claims = self
             .settings
@@ -410,23 +410,23 @@ impl OidcAuthenticator {
             .iter()
             .map(|name| &**name)
             .filter(|name| !matches!(*name, "sub" | "oid"));
-        let names_user = user_claims.any(|name| claim(&claims.0, name).is_some_and(|value| !value.is_null()));
-        let person = (!subject::is_client_credentials_token(&claims.0, name, names_user))
+        let names_user = user_claims.any(|name| find_claim(&claims.0, name).is_some_and(|value| !value.is_null()));
+        let user = (!subject::is_client_credentials_token(&claims.0, name, names_user))
             .then(|| self.user_from_claims(claims));
-        if person.is_none() {
+        if user.is_none() {
             groups.push(format!("{CLIENT_PREFIX}{name}"));
         }
         Ok(OidcApplication {
             name: sanitize_for_log(name).into(),
-            person,
+            user,
             roles: self.roles(&groups),
-            ends_s: claims.expires_s(),
+            expires_s: claims.expires_s(),
         })
     }
 
     fn user_from_claims(&self, Claims(claims): &Claims) -> OidcUser {
         let text = |name: &str| {
-            claim(claims, name)?
+            find_claim(claims, name)?
                 .as_str()
                 .filter(|text| !text.trim().is_empty())
         };
@@ -442,7 +442,7 @@ impl OidcAuthenticator {
     }
 
     /// The source name under which accounts of this provider are stored.
-    pub fn source(&self) -> &str {
+    pub fn account_source(&self) -> &str {
         self.settings.provider.source()
     }
 
@@ -471,19 +471,19 @@ impl OidcAuthenticator {
         Ok(description
             .end_session_endpoint
             .as_deref()
-            .map(|url| with_query(url, &client)))
+            .map(|url| append_query_params(url, &client)))
     }
 
     /// Records whether the provider responded.
-    fn track_availability<T>(&self, answer: Outcome<T>) -> Result<T, OidcError> {
-        match answer {
-            Ok(answer) => {
+    fn track_availability<T>(&self, response: ProviderResult<T>) -> Result<T, OidcError> {
+        match response {
+            Ok(response) => {
                 self.record_failure(None);
-                Ok(answer)
+                Ok(response)
             }
-            Err(why) => {
-                self.record_failure(Some(why));
-                Err(OidcError::Silent)
+            Err(reason) => {
+                self.record_failure(Some(reason));
+                Err(OidcError::Unavailable)
             }
         }
     }
@@ -491,8 +491,8 @@ impl OidcAuthenticator {
     fn record_failure(&self, failure: Option<String>) {
         let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
         match &failure {
-            Some(why) if *known != failure => {
-                tracing::warn!("identity provider is unavailable: {why}. Local users can still log in");
+            Some(reason) if *known != failure => {
+                tracing::warn!("identity provider is unavailable: {reason}. Local users can still log in");
             }
             None if known.is_some() => tracing::info!("identity provider is available again"),
             _ => {}
@@ -500,8 +500,8 @@ impl OidcAuthenticator {
         *known = failure;
     }
 
-    fn token_cache(&self) -> MutexGuard<'_, HashMap<[u8; 32], CachedToken>> {
-        self.programs.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_token_cache(&self) -> MutexGuard<'_, HashMap<[u8; 32], CachedToken>> {
+        self.token_cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -512,7 +512,7 @@ const CLIENT_PREFIX: &str = "client:";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessTokenError {
     /// The provider is unresponsive, so the token cannot be verified.
-    Silent,
+    Unavailable,
     /// The token has expired.
     Expired,
     /// The token is not valid for this server. The reason is logged.
@@ -527,15 +527,15 @@ fn groups_from_claim(claim: Option<&Value>) -> Vec<String> {
 }
 
 /// Appends query parameters to a URL, which may already have some.
-fn with_query(url: &str, parameters: &[(&str, &str)]) -> String {
+fn append_query_params(url: &str, parameters: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     let query = query.extend_pairs(parameters).finish();
     let sign = if url.contains('?') { '&' } else { '?' };
     format!("{url}{sign}{query}")
 }
 
-fn invalid_response_error(why: &str) -> OidcError {
-    tracing::warn!("SSO login failed: {why}");
+fn invalid_response_error(reason: &str) -> OidcError {
+    tracing::warn!("SSO login failed: {reason}");
     OidcError::Invalid
 }
 

@@ -36,11 +36,11 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         // An export that matched no configs is not an error.
         Err(ArchiveError::Empty { unrecognized }) => {
             // An archive that contains only unrecognized files is an error.
-            let why = "not in a group directory, or not listed in the archive's metadata";
-            let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), why));
+            let reason = "not in a group directory, or not listed in the archive's metadata";
+            let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), reason));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(ArchiveError::Manifest(why)) if why.ends_with(NO_CONFIGS_LISTED_SUFFIX) => return Ok(()),
+        Err(ArchiveError::Manifest(reason)) if reason.ends_with(NO_CONFIGS_LISTED_SUFFIX) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
@@ -62,9 +62,9 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             };
             each(SourceEvent::Notice(topic, Some(name(about).to_string())))?;
             if !decrypts {
-                let why = "the archive has no encryption key for this config, so its content is either plain text or \
+                let reason = "the archive has no encryption key for this config, so its content is either plain text or \
                      cannot be decrypted";
-                each(SkippedItem::failure_event(format!("config {}", name(about)), why))?;
+                each(SkippedItem::failure_event(format!("config {}", name(about)), reason))?;
                 continue;
             }
         }
@@ -72,13 +72,13 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             Ok((about, content)) => SourceEvent::Item(Item::Config(Box::new(Config {
                 name: name(&about),
                 content: relocate_config_content(&about.group, &content, None, &target).unwrap_or(content),
-                attributes: attributes(&about),
+                attributes: archived_attributes(&about),
                 ..Config::default()
             }))),
-            Err(why) => {
+            Err(reason) => {
                 let configs = archive.configs();
                 let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                SkippedItem::failure_event(format!("config {}", what.unwrap_or_default()), why)
+                SkippedItem::failure_event(format!("config {}", what.unwrap_or_default()), reason)
             }
         };
         each(found)?;
@@ -100,7 +100,7 @@ pub fn is_utf16(text: &str) -> bool {
 }
 
 /// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
-fn attributes(about: &ConfigDescriptor) -> Attributes {
+fn archived_attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == infer_config_type_name(&about.data_id) {
         attributes.kind.clear();

@@ -91,23 +91,23 @@ pub struct ImportBatcher {
     /// Results of the import so far.
     pub report: Report,
     /// Number of items received from the source.
-    pub taken: usize,
+    pub received: usize,
     /// Number of configs that the source has announced.
     pub expected: usize,
-    wanted: ImportFilter,
+    filter: ImportFilter,
     /// Namespaces received from the source.
-    declared: BTreeSet<String>,
+    declared_namespaces: BTreeSet<String>,
     /// Namespaces that contain at least one item.
-    used: BTreeSet<String>,
+    used_namespaces: BTreeSet<String>,
     batch: Batch,
     batch_bytes: usize,
 }
 
 impl ImportBatcher {
     /// Creates a batcher with an empty report.
-    pub fn new(wanted: ImportFilter, report: Report) -> ImportBatcher {
+    pub fn new(filter: ImportFilter, report: Report) -> ImportBatcher {
         ImportBatcher {
-            wanted,
+            filter,
             report,
             ..ImportBatcher::default()
         }
@@ -116,13 +116,13 @@ impl ImportBatcher {
     /// Adds an item from the source. Returns a batch if one is full.
     pub fn push_event(&mut self, found: SourceEvent) -> Option<Batch> {
         let mut item = match found {
-            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
-                let why = "the source does not provide the password hash";
-                return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), why));
+            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.filter.has_users() => {
+                let reason = "the source does not provide the password hash";
+                return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), reason));
             }
-            SourceEvent::Item(item) if self.wanted.includes_item(&item) => item,
+            SourceEvent::Item(item) if self.filter.includes_item(&item) => item,
             SourceEvent::Item(_) => return None,
-            SourceEvent::Left(left) => {
+            SourceEvent::Skipped(left) => {
                 self.report.add_skipped(left);
                 return None;
             }
@@ -135,23 +135,23 @@ impl ImportBatcher {
                 return None;
             }
         };
-        self.taken += 1;
+        self.received += 1;
         match &mut item {
-            Item::Namespace(it) => drop(self.declared.insert(it.id.clone())),
+            Item::Namespace(it) => drop(self.declared_namespaces.insert(it.id.clone())),
             Item::Config(it) => self.prepare_config(it),
             _ => {}
         }
-        if let Some(id) = item_namespace(&item).filter(|id| !self.used.contains(*id)) {
-            self.used.insert(id.to_owned());
+        if let Some(id) = item_namespace(&item).filter(|id| !self.used_namespaces.contains(*id)) {
+            self.used_namespaces.insert(id.to_owned());
         }
         self.add(item)
     }
 
     /// Returns the remaining batches after the source has ended.
     pub fn flush_remaining(&mut self) -> Vec<Batch> {
-        let is_known = |id: &&String| id.is_empty() || self.declared.contains(*id) || self.used.contains(*id);
+        let is_known = |id: &&String| id.is_empty() || self.declared_namespaces.contains(*id) || self.used_namespaces.contains(*id);
         let missing: Vec<_> = self
-            .wanted
+            .filter
             .namespaces
             .iter()
             .filter(|id| !is_known(id))
@@ -165,7 +165,7 @@ impl ImportBatcher {
             });
         }
         // Nacos shows the configs of an implicit namespace only to users who know its ID.
-        let undeclared = self.used.difference(&self.declared).filter(|id| !id.is_empty());
+        let undeclared = self.used_namespaces.difference(&self.declared_namespaces).filter(|id| !id.is_empty());
         let undeclared: Vec<_> = undeclared.cloned().collect();
         let mut batches = Vec::new();
         for id in undeclared {
@@ -267,7 +267,7 @@ mod tests {
     use crate::item::{Name, User};
     use crate::report::Outcome;
 
-    fn config(namespace: &str, name: &str, bytes: usize) -> SourceEvent {
+    fn test_config(namespace: &str, name: &str, bytes: usize) -> SourceEvent {
         SourceEvent::Item(Item::Config(Box::new(Config {
             name: Name::new(namespace, "g", name),
             content: "x".repeat(bytes),
@@ -279,19 +279,19 @@ mod tests {
     fn batch_is_limited_by_count_and_size() {
         let mut intake = ImportBatcher::default();
         let batches: Vec<_> = (0..=ITEMS_MAX)
-            .filter_map(|number| intake.push_event(config("", &number.to_string(), 1)))
+            .filter_map(|number| intake.push_event(test_config("", &number.to_string(), 1)))
             .collect();
         assert_eq!(
             batches.iter().map(|batch| batch.items.len()).collect::<Vec<_>>(),
             [ITEMS_MAX]
         );
         let large = intake
-            .push_event(config("", "large", 2 * BATCH_BYTES))
+            .push_event(test_config("", "large", 2 * BATCH_BYTES))
             .expect("the one before");
         assert_eq!(large.items.len(), 1);
         assert_eq!(
             intake
-                .push_event(config("", "next", 1))
+                .push_event(test_config("", "next", 1))
                 .expect("the large one")
                 .items
                 .len(),
@@ -309,9 +309,9 @@ mod tests {
             password: "hash".to_owned(),
         });
         for found in [
-            config("dev", "a", 1),
-            config("", "b", 1),
-            config("prod", "c", 1),
+            test_config("dev", "a", 1),
+            test_config("", "b", 1),
+            test_config("prod", "c", 1),
             user.into(),
         ] {
             assert!(intake.push_event(found).is_none());

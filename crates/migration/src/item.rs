@@ -142,10 +142,10 @@ pub fn is_import_message(message: &str) -> bool {
 pub const HISTORY_BYTES_MAX: usize = 11 << 20;
 
 impl Config {
-    /// Drops the oldest changes that exceed [`HISTORY_BYTES_MAX`] or the count `most`. Returns the number dropped.
-    pub fn limit_history(&mut self, most: usize) -> usize {
+    /// Drops the oldest changes that exceed [`HISTORY_BYTES_MAX`] or the count `max`. Returns the number dropped.
+    pub fn limit_history(&mut self, max: usize) -> usize {
         let mut left = HISTORY_BYTES_MAX.saturating_sub(self.content.len());
-        let newest = self.history.iter().rev().take(most);
+        let newest = self.history.iter().rev().take(max);
         let kept = newest.take_while(|change| {
             let fits = change.content.len() <= left;
             left = left.saturating_sub(change.content.len());
@@ -367,7 +367,7 @@ pub enum SourceEvent {
     /// An item that can be imported.
     Item(Item),
     /// An item that cannot be imported.
-    Left(SkippedItem),
+    Skipped(SkippedItem),
     /// The number of configs that follow, unless configs are created or deleted in the meantime.
     Configs(usize),
     /// A notice to read before migrating, with the name of the affected item.
@@ -390,19 +390,19 @@ pub struct SkippedItem {
 
 impl SkippedItem {
     /// Reports an item that could not be read.
-    pub fn failure_event(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
-        SourceEvent::Left(SkippedItem {
+    pub fn failure_event(what: impl Into<String>, reason: impl Into<String>) -> SourceEvent {
+        SourceEvent::Skipped(SkippedItem {
             what: what.into(),
-            why: why.into(),
+            why: reason.into(),
             is_failure: true,
         })
     }
 
     /// Reports an item that is skipped.
-    pub fn skip_event(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
-        SourceEvent::Left(SkippedItem {
+    pub fn skip_event(what: impl Into<String>, reason: impl Into<String>) -> SourceEvent {
+        SourceEvent::Skipped(SkippedItem {
             what: what.into(),
-            why: why.into(),
+            why: reason.into(),
             is_failure: false,
         })
     }

@@ -19,7 +19,7 @@ const UNLISTED_GRAY_VERSIONS: &str = "tag gray versions, and beta versions witho
 
 /// The product that the source server runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum SourceProduct {
     /// Nacos 1, 2 or 3, or rnacos.
     Nacos,
     /// r-nacos, whose API has fewer features.
@@ -32,32 +32,32 @@ pub enum Kind {
 /// The server rejects the request or does not respond.
 pub async fn read(
     client: &mut Client,
-    kind: Kind,
+    kind: SourceProduct,
     wanted: &ImportFilter,
     out: &Sender<SourceEvent>,
 ) -> Result<()> {
     let about = match kind {
-        Kind::Nacos => client.server_info().await?,
-        Kind::RNacos => ServerInfo::default(),
+        SourceProduct::Nacos => client.server_info().await?,
+        SourceProduct::RNacos => ServerInfo::default(),
     };
-    let mut reader = Reader {
+    let mut reader = ServerReader {
         client,
         kind,
         is_rnacos: about.is_rnacos(),
         decrypts: wanted.imports_plaintext(),
         out,
     };
-    for id in reader.namespaces(wanted).await? {
-        reader.configs(&id).await?;
-        reader.services(&id).await?;
-        reader.resources(&id).await?;
+    for id in reader.read_namespaces(wanted).await? {
+        reader.read_configs(&id).await?;
+        reader.read_services(&id).await?;
+        reader.read_ai_resources(&id).await?;
         reader.report_skipped_kinds(&id).await?;
     }
     if wanted.has_users() {
         reader.read_accounts().await?;
     }
     reader.emit_setting_notices(&about).await?;
-    reader.report_unreadable(&about).await
+    reader.report_unavailable_data(&about).await
 }
 
 /// Reads the data that an rnacos backup does not provide: service settings, persistent instances, prompts and
@@ -66,9 +66,9 @@ pub async fn read(
 /// # Errors
 /// As [`read`].
 pub async fn read_backup_supplement(client: &mut Client, out: &Sender<SourceEvent>) -> Result<()> {
-    let mut reader = Reader {
+    let mut reader = ServerReader {
         client,
-        kind: Kind::Nacos,
+        kind: SourceProduct::Nacos,
         is_rnacos: true,
         decrypts: false,
         out,
@@ -76,27 +76,27 @@ pub async fn read_backup_supplement(client: &mut Client, out: &Sender<SourceEven
     let created = reader.client.namespaces().await?;
     let uncreated = reader.client.implicit_namespaces(&created).await?.ids;
     for id in created.into_iter().map(|one| one.id).chain(uncreated) {
-        reader.services(&id).await?;
-        reader.resources(&id).await?;
+        reader.read_services(&id).await?;
+        reader.read_ai_resources(&id).await?;
         reader.report_skipped_kinds(&id).await?;
     }
     reader
-        .emit(SourceEvent::Left(skipped::skipped_cluster_data(
+        .emit(SourceEvent::Skipped(skipped::skipped_cluster_data(
             CopyOperation::Export,
         )))
         .await
 }
 
-struct Reader<'a> {
+struct ServerReader<'a> {
     client: &'a mut Client,
-    kind: Kind,
+    kind: SourceProduct,
     is_rnacos: bool,
     /// Whether configs that the server decrypts are emitted as plaintext.
     decrypts: bool,
     out: &'a Sender<SourceEvent>,
 }
 
-impl Reader<'_> {
+impl ServerReader<'_> {
     async fn emit(&self, found: impl Into<SourceEvent>) -> Result<()> {
         self.out
             .send(found.into())
@@ -111,27 +111,27 @@ impl Reader<'_> {
 
     /// Emits the selected namespaces that were explicitly created. Returns their IDs and those of the implicit
     /// namespaces in use.
-    async fn namespaces(&mut self, wanted: &ImportFilter) -> Result<Vec<String>> {
+    async fn read_namespaces(&mut self, wanted: &ImportFilter) -> Result<Vec<String>> {
         let mut created = self.client.namespaces_with_descriptions().await?;
         // r-nacos lists every namespace that is in use.
         let mut uncreated = match self.kind {
-            Kind::Nacos => self.client.implicit_namespaces(&created).await?,
-            Kind::RNacos => Default::default(),
+            SourceProduct::Nacos => self.client.implicit_namespaces(&created).await?,
+            SourceProduct::RNacos => Default::default(),
         };
         created.retain(|namespace| wanted.has_namespace(&namespace.id));
         uncreated.ids.retain(|id| wanted.has_namespace(id));
         for id in &uncreated.ids {
             self.emit_notice(Topic::Uncreated, id).await?;
         }
-        if let Some(why) = uncreated
-            .gap
+        if let Some(reason) = uncreated
+            .incomplete_reason
             .filter(|_| wanted.named_namespaces().next().is_none())
         {
             self.emit(SourceEvent::Notice(Topic::UntoldNamespaces, None))
                 .await?;
             self.emit(SkippedItem::skip_event(
                 "namespaces that are in use but were never created",
-                why,
+                reason,
             ))
             .await?;
         }
@@ -160,8 +160,8 @@ impl Reader<'_> {
     }
 
     /// Reads prompts and skills with all their versions. Nacos has them since 3.2, and r-nacos has none.
-    async fn resources(&mut self, namespace: &str) -> Result<()> {
-        if self.kind == Kind::RNacos {
+    async fn read_ai_resources(&mut self, namespace: &str) -> Result<()> {
+        if self.kind == SourceProduct::RNacos {
             return Ok(());
         }
         for kind in resource::Kind::ALL {
@@ -179,7 +179,7 @@ impl Reader<'_> {
                 }
             };
             for name in names {
-                match self.resource(kind, namespace, &name).await {
+                match self.read_ai_resource(kind, namespace, &name).await {
                     Err(SourceError::Client(error)) if !matches!(error, ClientError::Unreachable(_)) => {
                         self.emit(SkippedItem::failure_event(
                             format!("{noun} {id}/{name}"),
@@ -194,7 +194,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    async fn resource(&mut self, kind: resource::Kind, namespace: &str, name: &str) -> Result<()> {
+    async fn read_ai_resource(&mut self, kind: resource::Kind, namespace: &str, name: &str) -> Result<()> {
         let mut versions = self.client.resource_versions(kind, namespace, name).await?;
         // In Nacos, each version starts as a draft, and only one draft can exist at a time.
         versions.sort_by_key(|copy| copy.state == resource::State::Draft);
@@ -216,19 +216,19 @@ impl Reader<'_> {
                 Ok(rows) => rows,
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(ClientError::NotAllowed(_)) => {
-                    let why = "only administrators can read accounts; log in to the source as an administrator";
+                    let reason = "only administrators can read accounts; log in to the source as an administrator";
                     return self
-                        .emit(SkippedItem::skip_event("users, roles and permissions", why))
+                        .emit(SkippedItem::skip_event("users, roles and permissions", reason))
                         .await;
                 }
                 Err(error) => {
-                    let why = match self.kind {
-                        Kind::Nacos => error.to_string(),
-                        Kind::RNacos => {
+                    let reason = match self.kind {
+                        SourceProduct::Nacos => error.to_string(),
+                        SourceProduct::RNacos => {
                             "not available through the source's API; use a transfer file".to_owned()
                         }
                     };
-                    self.emit(SkippedItem::skip_event(what, why)).await?;
+                    self.emit(SkippedItem::skip_event(what, reason)).await?;
                     continue;
                 }
             };
@@ -244,7 +244,7 @@ impl Reader<'_> {
         if self.is_rnacos {
             let id = item::default_as_public(namespace);
             for left in skipped::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await? {
-                self.emit(SourceEvent::Left(left)).await?;
+                self.emit(SourceEvent::Skipped(left)).await?;
             }
         }
         Ok(())
@@ -252,10 +252,10 @@ impl Reader<'_> {
 
     /// Emits the notices that result from the server's settings.
     async fn emit_setting_notices(&self, about: &ServerInfo) -> Result<()> {
-        if about.has_logins || (about.major_minor_version().0 == 1 && self.client.requires_login().await?) {
+        if about.auth_enabled || (about.major_minor_version().0 == 1 && self.client.requires_login().await?) {
             self.emit(SourceEvent::Notice(Topic::Logins, None)).await?;
         }
-        if self.kind == Kind::RNacos || self.is_rnacos {
+        if self.kind == SourceProduct::RNacos || self.is_rnacos {
             return Ok(());
         }
         let topic = if may_have_mysql(about) {
@@ -266,16 +266,16 @@ impl Reader<'_> {
         self.emit(SourceEvent::Notice(topic, None)).await
     }
 
-    async fn report_unreadable(&mut self, about: &ServerInfo) -> Result<()> {
-        if self.kind == Kind::Nacos {
-            self.emit(SourceEvent::Left(skipped::skipped_cluster_data(
+    async fn report_unavailable_data(&mut self, about: &ServerInfo) -> Result<()> {
+        if self.kind == SourceProduct::Nacos {
+            self.emit(SourceEvent::Skipped(skipped::skipped_cluster_data(
                 CopyOperation::Import,
             )))
             .await?;
         }
         let left = match self.kind {
-            Kind::Nacos if self.is_rnacos => &[("config history", "cannot be imported through the API")][..],
-            Kind::Nacos if may_have_mysql(about) => &[
+            SourceProduct::Nacos if self.is_rnacos => &[("config history", "cannot be imported through the API")][..],
+            SourceProduct::Nacos if may_have_mysql(about) => &[
                 (
                     "config history",
                     "not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it",
@@ -285,14 +285,14 @@ impl Reader<'_> {
                     "not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it",
                 ),
             ][..],
-            Kind::Nacos => &[
+            SourceProduct::Nacos => &[
                 (
                     "config history",
                     "the source's API returns only one version per request",
                 ),
                 (UNLISTED_GRAY_VERSIONS, "not listed by the source's API"),
             ][..],
-            Kind::RNacos => &[
+            SourceProduct::RNacos => &[
                 (
                     "config history",
                     "not available through the source's API; use a transfer file",
@@ -307,8 +307,8 @@ impl Reader<'_> {
                 ),
             ],
         };
-        for (what, why) in left {
-            self.emit(SkippedItem::skip_event(*what, *why)).await?;
+        for (what, reason) in left {
+            self.emit(SkippedItem::skip_event(*what, *reason)).await?;
         }
         if about.major_minor_version() >= (3, 0) {
             let what = "config attributes `use`, `effect` and `schema`";

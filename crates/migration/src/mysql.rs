@@ -10,7 +10,7 @@ use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Opts, OptsBuilder, Row};
 use tokio::sync::mpsc::Sender;
 
-use self::rows::{attributes, content, is_enabled, parse_gray_rule, string_column};
+use self::rows::{config_attributes, config_content, is_enabled, parse_gray_rule, string_column};
 pub use self::zone::Zone;
 use crate::item::{
     Config, GrayVersionItem, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
@@ -58,21 +58,21 @@ pub async fn read(
             .await
             .map_err(|error| mysql_error(&error))?;
     }
-    let mut reader = Reader {
+    let mut reader = DatabaseReader {
         connection,
         zone,
         now_ms,
         out,
     };
-    reader.namespaces().await?;
-    reader.configs().await?;
+    reader.read_namespaces().await?;
+    reader.read_configs().await?;
     if !reader.read_gray_versions(GRAY_TABLE).await? {
         for table in LEGACY_GRAY_TABLES {
             reader.read_gray_versions(table).await?;
         }
     }
-    reader.accounts().await?;
-    reader.resources().await?;
+    reader.read_accounts().await?;
+    reader.report_ai_resources().await?;
     reader
         .emit(SkippedItem::skip_event(
             "services",
@@ -84,14 +84,14 @@ pub async fn read(
     Ok(())
 }
 
-struct Reader<'a> {
+struct DatabaseReader<'a> {
     connection: Conn,
     zone: Option<Zone>,
     now_ms: i64,
     out: &'a Sender<SourceEvent>,
 }
 
-impl Reader<'_> {
+impl DatabaseReader<'_> {
     async fn emit(&self, found: impl Into<SourceEvent>) -> Result<()> {
         self.out
             .send(found.into())
@@ -100,7 +100,7 @@ impl Reader<'_> {
     }
 
     /// All rows of a table; `None` if this version has no such table.
-    async fn table(&mut self, name: &str) -> Result<Option<Vec<Row>>> {
+    async fn read_table(&mut self, name: &str) -> Result<Option<Vec<Row>>> {
         match self.connection.query(format!("SELECT * FROM {name}")).await {
             Ok(rows) => Ok(Some(rows)),
             Err(Error::Server(error)) if error.code == NO_SUCH_TABLE_CODE => Ok(None),
@@ -108,8 +108,8 @@ impl Reader<'_> {
         }
     }
 
-    async fn namespaces(&mut self) -> Result<()> {
-        for row in self.table("tenant_info").await?.unwrap_or_default() {
+    async fn read_namespaces(&mut self) -> Result<()> {
+        for row in self.read_table("tenant_info").await?.unwrap_or_default() {
             let id = default_as_empty(&string_column(&row, "tenant_id")).to_owned();
             if !id.is_empty() {
                 let (name, description) = (
@@ -131,27 +131,27 @@ impl Reader<'_> {
     /// Emits the gray versions in a table. Returns whether the table exists.
     async fn read_gray_versions(&mut self, table: &str) -> Result<bool> {
         let mut known = std::collections::BTreeSet::new();
-        let Some(rows) = self.table(table).await? else {
+        let Some(rows) = self.read_table(table).await? else {
             return Ok(false);
         };
         for row in rows {
             let name = name_from_row(&row);
             let found = match parse_gray_rule(table, &row) {
-                Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => match content(&row) {
+                Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => match config_content(&row) {
                     Ok(content) => SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
                         variant,
                         rule,
                         config: Config {
                             name,
                             content,
-                            attributes: attributes(&row),
+                            attributes: config_attributes(&row),
                             ..Config::default()
                         },
                     }))),
-                    Err(why) => SkippedItem::failure_event(format!("variant {variant} of {name}"), why),
+                    Err(reason) => SkippedItem::failure_event(format!("variant {variant} of {name}"), reason),
                 },
                 Ok(_) => continue,
-                Err(why) => SkippedItem::skip_event(format!("a gray version of {name}"), why),
+                Err(reason) => SkippedItem::skip_event(format!("a gray version of {name}"), reason),
             };
             self.emit(found).await?;
         }
@@ -160,22 +160,22 @@ impl Reader<'_> {
 
     /// Reports the prompts, skills and other resources that Nacos 3.2 lists in the database. A Nacos plugin stores
     /// their contents.
-    async fn resources(&mut self) -> Result<()> {
-        for row in self.table("ai_resource").await?.unwrap_or_default() {
+    async fn report_ai_resources(&mut self) -> Result<()> {
+        for row in self.read_table("ai_resource").await?.unwrap_or_default() {
             let [kind, namespace, name] =
                 ["type", "namespace_id", "name"].map(|column| string_column(&row, column));
             let what = format!("{kind} {}/{name}", default_as_public(&namespace));
-            let why = match domain::ai::resource::Kind::parse(&kind) {
+            let reason = match domain::ai::resource::Kind::parse(&kind) {
                 Some(_) => "the database table does not contain the content; import it from the Nacos URL",
                 None => "rnacos does not import this resource type from table ai_resource",
             };
-            self.emit(SkippedItem::skip_event(what, why)).await?;
+            self.emit(SkippedItem::skip_event(what, reason)).await?;
         }
         Ok(())
     }
 
-    async fn accounts(&mut self) -> Result<()> {
-        for row in self.table("users").await?.unwrap_or_default() {
+    async fn read_accounts(&mut self) -> Result<()> {
+        for row in self.read_table("users").await?.unwrap_or_default() {
             let user = string_column(&row, "username");
             if is_enabled(&row) {
                 let password = string_column(&row, "password");
@@ -188,11 +188,11 @@ impl Reader<'_> {
                 .await?;
             }
         }
-        for row in self.table("roles").await?.unwrap_or_default() {
+        for row in self.read_table("roles").await?.unwrap_or_default() {
             let (role, user) = (string_column(&row, "role"), string_column(&row, "username"));
             self.emit(Item::Role(Role { role, user })).await?;
         }
-        for row in self.table("permissions").await?.unwrap_or_default() {
+        for row in self.read_table("permissions").await?.unwrap_or_default() {
             self.emit(Item::Permission(Permission {
                 role: string_column(&row, "role"),
                 resource: string_column(&row, "resource"),

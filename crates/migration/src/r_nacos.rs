@@ -19,7 +19,7 @@ mod writer;
 pub use self::backup::fetch_backup;
 pub use self::data_dir::read_data_dir;
 pub use self::file::read_file;
-pub use self::messages::frames;
+pub use self::messages::read_frames;
 pub use self::records::RecordConverter;
 pub use self::transfer::{MAGIC, read_transfer};
 pub use self::writer::{ItemWriteResult, TransferWriter};

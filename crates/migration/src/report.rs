@@ -81,20 +81,20 @@ pub struct Report {
     /// Per outcome, the total number of items and the number listed in `items`.
     counts: BTreeMap<Outcome, (usize, usize)>,
     items: Vec<(String, ItemImportResult)>,
-    left: Vec<SkippedItem>,
-    left_count: usize,
+    skipped: Vec<SkippedItem>,
+    skipped_count: usize,
     /// Whether any part of the source could not be read.
     has_failures: bool,
     /// Items that exist only in the target.
-    surplus: Vec<SkippedItem>,
+    target_only: Vec<SkippedItem>,
     /// Notices to read before migrating applications.
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<Name, String>,
     /// Labels of the items that have a newer change in the target.
-    newer: BTreeSet<String>,
+    newer_in_target: BTreeSet<String>,
     /// The reason why the import was aborted.
-    pub broken_off: Option<String>,
+    pub abort_reason: Option<String>,
     /// Configs whose content differs in the target after the import; `None` if they were not compared.
     pub differing: Option<Vec<String>>,
 }
@@ -152,10 +152,10 @@ impl Report {
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
         if imported.is_newer {
-            self.newer.insert(item.clone());
+            self.newer_in_target.insert(item.clone());
         }
         let is_news = imported.outcome != Outcome::Equal || !imported.why.is_empty();
-        if self.names_max.is_none_or(|most| is_news && *named < most) {
+        if self.names_max.is_none_or(|max| is_news && *named < max) {
             *named += 1;
             self.items.push((item, imported));
         }
@@ -163,19 +163,19 @@ impl Report {
 
     /// Adds a skipped item.
     pub fn add_skipped(&mut self, left: SkippedItem) {
-        self.left_count += 1;
+        self.skipped_count += 1;
         self.has_failures |= left.is_failure;
-        if self.names_max.is_none_or(|most| self.left.len() < most) {
-            self.left.push(left);
+        if self.names_max.is_none_or(|max| self.skipped.len() < max) {
+            self.skipped.push(left);
         }
     }
 
     /// Adds an item that exists only in the target.
-    pub fn add_target_only_item(&mut self, what: String, why: &str) {
-        if self.names_max.is_none_or(|most| self.surplus.len() < most) {
-            self.surplus.push(SkippedItem {
+    pub fn add_target_only_item(&mut self, what: String, reason: &str) {
+        if self.names_max.is_none_or(|max| self.target_only.len() < max) {
+            self.target_only.push(SkippedItem {
                 what,
-                why: why.to_owned(),
+                why: reason.to_owned(),
                 is_failure: false,
             });
         }
@@ -184,7 +184,7 @@ impl Report {
     /// Adds the target's configs that the source does not have, for example because they were deleted from the source
     /// after an earlier import.
     pub fn add_target_only_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
-        let unread: BTreeSet<_> = self.left.iter().map(|left| left.what.clone()).collect();
+        let unread: BTreeSet<_> = self.skipped.iter().map(|left| left.what.clone()).collect();
         for name in of_target {
             let what = format!("config {name}");
             if !self.md5s.contains_key(&name) && !unread.contains(&what) {
@@ -195,7 +195,7 @@ impl Report {
 
     /// Items that exist only in the target.
     pub fn target_only_items(&self) -> &[SkippedItem] {
-        &self.surplus
+        &self.target_only
     }
 
     /// The listed items, with their results.
@@ -205,7 +205,7 @@ impl Report {
 
     /// The skipped items.
     pub fn skipped_items(&self) -> &[SkippedItem] {
-        &self.left
+        &self.skipped
     }
 
     /// Number of items with this outcome.
@@ -226,7 +226,7 @@ impl Report {
     /// Whether any importable item was not imported.
     pub fn is_incomplete(&self) -> bool {
         self.count(Outcome::Refused) > 0
-            || self.broken_off.is_some()
+            || self.abort_reason.is_some()
             || self.has_failures
             || self.differing.as_ref().is_some_and(|names| !names.is_empty())
     }
@@ -236,7 +236,7 @@ impl Report {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
         let differing = self.md5s.iter().filter(is_other);
-        let differing = differing.filter(|(name, _)| !self.newer.contains(&format!("config {name}")));
+        let differing = differing.filter(|(name, _)| !self.newer_in_target.contains(&format!("config {name}")));
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
     }
 
@@ -244,14 +244,14 @@ impl Report {
     pub fn for_comparison(&self) -> Report {
         Report {
             md5s: self.md5s.clone(),
-            newer: self.newer.clone(),
+            newer_in_target: self.newer_in_target.clone(),
             ..Report::default()
         }
     }
 
     /// Number of configs that have a newer change in the target.
     pub fn newer_config_count(&self) -> usize {
-        self.newer
+        self.newer_in_target
             .iter()
             .filter(|item| item.starts_with("config "))
             .count()
@@ -266,21 +266,21 @@ impl Report {
         });
         let details = ReportDetailsJson {
             items: items.collect(),
-            left_out: &self.left,
-            only_in_target: &self.surplus,
+            left_out: &self.skipped,
+            only_in_target: &self.target_only,
             notices: self.notices.all(),
-            broken_off: self.broken_off.as_deref(),
+            broken_off: self.abort_reason.as_deref(),
             differing: self.differing.as_deref(),
         };
-        self.json_with(is_dry_run, Some(details))
+        self.build_json(is_dry_run, Some(details))
     }
 
     /// Like [`Report::to_json`], with only the counts.
     pub fn counts_json(&self, is_dry_run: bool) -> Value {
-        self.json_with(is_dry_run, None)
+        self.build_json(is_dry_run, None)
     }
 
-    fn json_with(&self, dry_run: bool, details: Option<ReportDetailsJson<'_>>) -> Value {
+    fn build_json(&self, dry_run: bool, details: Option<ReportDetailsJson<'_>>) -> Value {
         let counts = Outcome::ALL.map(|outcome| (outcome, self.count(outcome))).into();
         json!(ReportJson {
             dry_run,
@@ -291,7 +291,7 @@ impl Report {
 
     /// Total number of skipped items.
     pub fn skipped_count(&self) -> usize {
-        self.left_count
+        self.skipped_count
     }
 }
 

@@ -32,19 +32,19 @@ pub async fn skipped_namespace_data(
         .filter(|(kind, _)| *kind != StoredKind::Namespace);
     let Some(counts) = counts else {
         let names: Vec<_> = named.map(|(kind, _)| kind.name()).collect();
-        let why = "the source does not report whether it has data of these types".to_owned();
+        let reason = "the source does not report whether it has data of these types".to_owned();
         return Ok(vec![skipped_item(
             format!("{} in {namespace}", names.join(", ")),
-            why,
+            reason,
         )]);
     };
-    let found = named.filter_map(|(kind, why)| {
+    let found = named.filter_map(|(kind, reason)| {
         let count = counts
             .get(serde_json::to_value(kind).ok()?.as_str()?)
             .filter(|count| **count > 0)?;
         Some(skipped_item(
             format!("{} in {namespace} ({count})", kind.name()),
-            why.to_owned(),
+            reason.to_owned(),
         ))
     });
     Ok(found.collect())

@@ -20,7 +20,7 @@ pub fn base_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
         Item::Namespace(it) if it.is_implicit => None,
         Item::Namespace(it) => Some((
             SyncKey::Namespace(NamespaceId::new(&it.id)),
-            BaseMd5s::NAMESPACE_EXISTS.ours,
+            BaseMd5s::NAMESPACE_EXISTS.local,
         )),
         Item::Config(it) => Some((config_sync_key(&it.name), Md5::of(it.content.as_bytes()))),
         Item::Instance(it) => Some((
@@ -94,7 +94,7 @@ impl Drift {
     /// The result for an item that must not be written. Without `overwrites`, the difference still fails the command,
     /// like any other difference.
     pub fn skip_result(self, overwrites: bool) -> Option<ItemImportResult> {
-        let (why, is_newer) = match self {
+        let (reason, is_newer) = match self {
             Drift::Changed => (
                 "changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it",
                 overwrites,
@@ -107,7 +107,7 @@ impl Drift {
         };
         Some(ItemImportResult {
             is_newer,
-            ..ItemImportResult::new(Outcome::Kept, why)
+            ..ItemImportResult::new(Outcome::Kept, reason)
         })
     }
 
@@ -123,11 +123,11 @@ impl Drift {
             }
             _ => return done,
         };
-        let why = match done.why.is_empty() {
+        let reason = match done.why.is_empty() {
             true => conflict.to_owned(),
             false => format!("{conflict}; {}", done.why),
         };
-        ItemImportResult::new(done.outcome, why)
+        ItemImportResult::new(done.outcome, reason)
     }
 }
 
@@ -181,7 +181,7 @@ impl Row {
         };
         Row {
             key,
-            md5s: agreed.map(|agreed| [agreed.theirs.to_string(), agreed.ours.to_string()]),
+            md5s: agreed.map(|agreed| [agreed.remote.to_string(), agreed.local.to_string()]),
             registry: registry.to_string(),
         }
     }
@@ -191,7 +191,7 @@ impl Row {
     /// # Errors
     /// A field is invalid.
     pub fn parse(&self) -> Result<(SyncKey, Option<SyncBaseEntry>), &'static str> {
-        let (about, texts) = match &self.key {
+        let (key, texts) = match &self.key {
             RowKey::Namespace { namespace } => {
                 (SyncKey::Namespace(NamespaceId::new(namespace)), vec![namespace])
             }
@@ -213,18 +213,18 @@ impl Row {
             return Err("a name in the entry is too long or contains a null character");
         }
         let registry = RegistryId::from_hex(&self.registry).ok_or("the registry ID is invalid")?;
-        let Some([theirs, ours]) = &self.md5s else {
-            return Ok((about, None));
+        let Some([remote, local]) = &self.md5s else {
+            return Ok((key, None));
         };
-        let (theirs, ours) = Md5::from_hex(theirs)
-            .zip(Md5::from_hex(ours))
+        let (remote, local) = Md5::from_hex(remote)
+            .zip(Md5::from_hex(local))
             .ok_or("an MD5 is invalid")?;
-        let agreed = BaseMd5s { theirs, ours };
+        let md5s = BaseMd5s { remote, local };
         Ok((
-            about.clone(),
+            key.clone(),
             Some(SyncBaseEntry {
-                about,
-                agreed,
+                key,
+                md5s,
                 registry,
             }),
         ))
@@ -258,21 +258,21 @@ mod tests {
     fn rows_round_trip() {
         let (name, registry) = (Name::new("prod", "g", "名"), RegistryId(u64::MAX));
         let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
-        for about in [
+        for key in [
             namespace,
             config_sync_key(&name),
             instance_sync_key(&name, "::1", 80, "c"),
         ] {
-            let agreed = BaseMd5s::with_same_md5(Md5::of(b"a"));
-            let json = serde_json::to_string(&Row::new(&about, Some(agreed), registry)).expect("it is JSON");
+            let md5s = BaseMd5s::with_same_md5(Md5::of(b"a"));
+            let json = serde_json::to_string(&Row::new(&key, Some(md5s), registry)).expect("it is JSON");
             let row: Row = serde_json::from_str(&json).expect("it is a row");
             assert_eq!(
                 row.parse(),
                 Ok((
-                    about.clone(),
+                    key.clone(),
                     Some(SyncBaseEntry {
-                        about,
-                        agreed,
+                        key,
+                        md5s,
                         registry
                     })
                 ))

@@ -39,9 +39,9 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
     if is_new && service.ephemeral {
         match client.request_v1(verb.clone(), "/v2/ns/service", &params).await {
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
-                let why = "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
+                let reason = "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
                      after one has registered";
-                return Err(ClientError::Refused(why.to_owned()));
+                return Err(ClientError::Refused(reason.to_owned()));
             }
             // Nacos 1 has only one kind of service.
             Err(ClientError::NotFound(_)) => {}
@@ -86,11 +86,11 @@ async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &Cl
         ("useInstancePort4Check", bool_param(it.use_instance_port)),
         ("metadata", &metadata),
     ];
-    let paths = Paths {
+    let paths = ApiPaths {
         v3: "/v3/admin/ns/cluster",
         v1: "/v1/ns/cluster",
     };
-    write(client, Method::PUT, paths, &params).await
+    send_write_request(client, Method::PUT, paths, &params).await
 }
 
 /// Registers a persistent instance with all its attributes.
@@ -130,10 +130,10 @@ async fn send_instance(client: &mut Client, verb: Method, it: &Instance) -> Resu
         ("metadata", &metadata),
         ("ephemeral", "false"),
     ];
-    write(
+    send_write_request(
         client,
         verb,
-        Paths {
+        ApiPaths {
             v3: "/v3/admin/ns/instance",
             v1: "/v1/ns/instance",
         },
@@ -148,10 +148,10 @@ async fn send_instance(client: &mut Client, verb: Method, it: &Instance) -> Resu
 /// The user does not exist, or the server rejects the request or does not respond.
 pub async fn add_role(client: &mut Client, it: &Role) -> Result<()> {
     let params = [("role", it.role.as_str()), ("username", &it.user)];
-    write(
+    send_write_request(
         client,
         Method::POST,
-        Paths {
+        ApiPaths {
             v3: "/v3/auth/role",
             v1: "/v1/auth/roles",
         },
@@ -170,10 +170,10 @@ pub async fn add_permission(client: &mut Client, it: &Permission) -> Result<()> 
         ("resource", &it.resource),
         ("action", &it.action),
     ];
-    write(
+    send_write_request(
         client,
         Method::POST,
-        Paths {
+        ApiPaths {
             v3: "/v3/auth/permission",
             v1: "/v1/auth/permissions",
         },
@@ -183,12 +183,12 @@ pub async fn add_permission(client: &mut Client, it: &Permission) -> Result<()> 
 }
 
 /// The API v3 and v1 paths of a request.
-struct Paths {
+struct ApiPaths {
     v3: &'static str,
     v1: &'static str,
 }
 
-async fn write(client: &mut Client, verb: Method, paths: Paths, params: &[(&str, &str)]) -> Result<()> {
+async fn send_write_request(client: &mut Client, verb: Method, paths: ApiPaths, params: &[(&str, &str)]) -> Result<()> {
     if client.request_v3(verb.clone(), paths.v3, params).await?.is_none() {
         client.request_v1(verb, paths.v1, params).await?;
     }

@@ -30,7 +30,7 @@ fn unpack(archive: &Path, into: &Path) {
     assert!(unpacked.expect("tar runs").success());
 }
 
-fn samples() -> (TempDir, Value) {
+fn unpack_samples() -> (TempDir, Value) {
     let dir = tempfile::tempdir().expect("a folder");
     unpack(&Path::new(FIXTURES).join("samples.tar.gz"), dir.path());
     unpack(&dir.path().join("rnacos-data-folder.tar.gz"), dir.path());
@@ -38,7 +38,7 @@ fn samples() -> (TempDir, Value) {
     (dir, serde_json::from_reader(expected).expect("JSON"))
 }
 
-fn read(dir: &Path, name: &str, namespace: &str) -> Vec<SourceEvent> {
+fn read_sample(dir: &Path, name: &str, namespace: &str) -> Vec<SourceEvent> {
     let mut found = Vec::new();
     let each: ItemCallback<'_> = &mut |one| {
         found.push(one);
@@ -154,20 +154,20 @@ fn check_file(name: &str, file: &Value, expected: &Value, found: &[SourceEvent])
 
 #[test]
 fn sample_files_yield_stored_data() {
-    let (dir, expected) = samples();
+    let (dir, expected) = unpack_samples();
     for (name, file) in expected["files"].as_object().expect("files") {
         if name.ends_with(".db") && !cfg!(feature = "sqlite") {
             continue;
         }
         let namespace = file["namespaces"][0].as_str().expect("an id");
-        check_file(name, file, &expected, &read(dir.path(), name, namespace));
+        check_file(name, file, &expected, &read_sample(dir.path(), name, namespace));
         // A directory is archived for transfer to another machine.
         if name.ends_with(".tar.gz") {
             check_file(
                 name,
                 file,
                 &expected,
-                &read(dir.path(), UNPACKED_DATA_DIR, namespace),
+                &read_sample(dir.path(), UNPACKED_DATA_DIR, namespace),
             );
         }
     }
@@ -175,17 +175,17 @@ fn sample_files_yield_stored_data() {
 
 #[test]
 fn r_nacos_users_and_instances_are_imported() {
-    let (dir, expected) = samples();
+    let (dir, expected) = unpack_samples();
     for name in [
         "rnacos-transfer.data",
         "rnacos-data-folder.tar.gz",
         UNPACKED_DATA_DIR,
     ] {
-        let found = read(dir.path(), name, "");
+        let found = read_sample(dir.path(), name, "");
         let items = || {
             found.iter().filter_map(|one| match one {
                 SourceEvent::Item(item) => Some(item),
-                SourceEvent::Left(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
+                SourceEvent::Skipped(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
             })
         };
         let lines: Vec<_> = items().map(Item::label).collect();
@@ -226,7 +226,7 @@ fn r_nacos_users_and_instances_are_imported() {
 
 #[test]
 fn corrupt_files_are_not_read_as_partial_data() {
-    let (dir, _) = samples();
+    let (dir, _) = unpack_samples();
     let whole = std::fs::read(dir.path().join("rnacos-sqlite-to-data.data")).expect("a file");
     for end in (0..whole.len()).step_by(97) {
         let mut count = 0;
@@ -239,12 +239,12 @@ fn corrupt_files_are_not_read_as_partial_data() {
     }
     assert!(read_transfer(&b"PK"[..], &mut |_| Ok(())).is_err());
     assert!(read_data_dir(dir.path(), &mut |_| Ok(())).is_err());
-    assert!(matches!(SkippedItem::skip_event("a", "b"), SourceEvent::Left(_)));
+    assert!(matches!(SkippedItem::skip_event("a", "b"), SourceEvent::Skipped(_)));
 }
 
 #[test]
 fn wrong_file_format_is_reported() {
-    let (dir, _) = samples();
+    let (dir, _) = unpack_samples();
     let path = dir.path().join("file");
     let refused = |bytes: &[u8]| {
         std::fs::write(&path, bytes).expect("a file");

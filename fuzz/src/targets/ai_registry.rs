@@ -62,8 +62,8 @@ fn apply_arbitrary_operation(
     match input.number_below(9) {
         0 => {
             let wanted = input.read_bool().then_some(version);
-            let made = resource.create_draft(wanted, input.read_bool(), content(input));
-            made.map(|(_, contents)| contents)
+            let created = resource.create_draft(wanted, input.read_bool(), content(input));
+            created.map(|(_, contents)| contents)
         }
         1 => resource.change_draft(content(input)),
         2 => resource.delete_draft(),
@@ -103,10 +103,10 @@ fn check_client_json(object: &Object) {
         let again = agent::normalize_card(card.clone());
         assert_eq!(again.as_ref(), Ok(&card), "a card that is completed again");
     }
-    let mut summary = mcp::Summary(object.clone());
+    let mut summary = mcp::McpServerSummary(object.clone());
     let latest = summary.latest().map(str::to_owned);
     summary.release_version("7", object, false, 0);
-    let _any = (summary.all_versions(), mcp::addresses(object, |_| Vec::new()));
+    let _any = (summary.all_versions(), mcp::resolve_endpoints(object, |_| Vec::new()));
     if let Some(latest) = latest {
         summary.hide_version(&latest, State::Offline, 0);
         assert_ne!(summary.latest(), Some(&*latest));

@@ -123,7 +123,7 @@ fn arbitrary_lock_edit(input: &mut Input<'_>) -> LockEdit {
         name: format!("lock {}", input.number_below(9)).into(),
     };
     let owner = Box::from(["a", "b"][input.number_below(2)]);
-    let asker = LockRequester {
+    let requester = LockRequester {
         connection: "c".into(),
         owner: Box::clone(&owner),
     };
@@ -131,18 +131,18 @@ fn arbitrary_lock_edit(input: &mut Input<'_>) -> LockEdit {
     match input.number_below(5) {
         0 => LockEdit::Acquire {
             lock,
-            asker,
+            requester,
             lease_ms,
             wait_ms: input.u64(),
         },
         1 => LockEdit::Release { lock, owner },
         2 => LockEdit::Renew {
             lock,
-            asker,
+            requester,
             lease_ms,
         },
-        3 => LockEdit::Leave { lock, owner },
-        _ => LockEdit::End(vec![(lock, lease_ms); input.number_below(5)]),
+        3 => LockEdit::CancelWait { lock, owner },
+        _ => LockEdit::Expire(vec![(lock, lease_ms); input.number_below(5)]),
     }
 }
 
@@ -152,14 +152,14 @@ fn arbitrary_command(input: &mut Input<'_>) -> Command {
         1 => Command::ConfigPut(Box::new(arbitrary_publish(input))),
         2 => Command::ConfigRemove(Removal {
             key: arbitrary_config_key(input),
-            variant: input.read_bool().then(|| input.read_string()),
-            authorship: authorship(input),
+            gray_name: input.read_bool().then(|| input.read_string()),
+            authorship: arbitrary_authorship(input),
         }),
         3 => Command::ConfigRemoveBatch {
             configs: (0..input.number_below(5))
                 .map(|_| (arbitrary_config_key(input), ConfigId(input.number())))
                 .collect(),
-            authorship: authorship(input),
+            authorship: arbitrary_authorship(input),
         },
         4 => Command::NamespaceCreate(NamespaceData {
             id: NamespaceId::new(&input.read_string()),
@@ -188,7 +188,7 @@ fn arbitrary_command(input: &mut Input<'_>) -> Command {
             rows_max: input.u32(),
         },
         10 => Command::Lock(Box::new(arbitrary_lock_edit(input))),
-        kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::command(kind - 11, input),
+        kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::arbitrary_command(kind - 11, input),
         _ => Command::ConfigBatch(
             (0..input.number_below(5))
                 .map(|_| arbitrary_batch_step(input))
@@ -199,20 +199,20 @@ fn arbitrary_command(input: &mut Input<'_>) -> Command {
 
 fn arbitrary_batch_step(input: &mut Input<'_>) -> Step {
     let expected = match input.number_below(3) {
-        0 => StepPrecondition::Anything,
-        1 => StepPrecondition::Nothing,
+        0 => StepPrecondition::Any,
+        1 => StepPrecondition::Absent,
         _ => StepPrecondition::Content(Md5(input.u128().to_le_bytes())),
     };
     if input.read_bool() {
         let removal = Removal {
             key: arbitrary_config_key(input),
-            variant: input.read_bool().then(|| input.read_string()),
-            authorship: authorship(input),
+            gray_name: input.read_bool().then(|| input.read_string()),
+            authorship: arbitrary_authorship(input),
         };
         return Step::remove(removal, expected);
     }
     let publish = Publish {
-        expectation: PublishPrecondition::None,
+        precondition: PublishPrecondition::None,
         ..arbitrary_publish(input)
     };
     Step::publish(publish, expected)
@@ -221,12 +221,12 @@ fn arbitrary_batch_step(input: &mut Input<'_>) -> Step {
 fn arbitrary_publish(input: &mut Input<'_>) -> Publish {
     use ConfigType::{Html, Json, Properties, Text, Toml, Unset, Xml, Yaml};
     let content = input.read_string();
-    let expectation = if input.read_bool() {
+    let precondition = if input.read_bool() {
         PublishPrecondition::Md5(Md5(input.u128().to_le_bytes()))
     } else {
         PublishPrecondition::None
     };
-    let variant = if input.read_bool() {
+    let version = if input.read_bool() {
         let rule = GrayRule {
             kind: RuleKind::from_name(&input.read_string()),
             version: input.read_string().into(),
@@ -253,9 +253,9 @@ fn arbitrary_publish(input: &mut Input<'_>) -> Publish {
         effect: arbitrary_optional_string(input),
         schema: arbitrary_optional_string(input),
         encrypted_data_key: input.read_string(),
-        expectation,
-        variant,
-        ..Publish::new(arbitrary_config_key(input), content, authorship(input))
+        precondition,
+        version,
+        ..Publish::new(arbitrary_config_key(input), content, arbitrary_authorship(input))
     }
 }
 
@@ -273,7 +273,7 @@ fn arbitrary_config_key(input: &mut Input<'_>) -> ConfigKey {
     ConfigKey::new(&namespace, &group, &data_id)
 }
 
-fn authorship(input: &mut Input<'_>) -> Authorship {
+fn arbitrary_authorship(input: &mut Input<'_>) -> Authorship {
     Authorship {
         now_ms: input.u64() as i64,
         user: input.read_string(),

@@ -28,7 +28,7 @@ struct DnsFixture {
     zone: Zone,
     registry: Registry,
     /// UDP rate limits in which [`CLIENT_ADDRESS`] has exhausted its budget.
-    spent: AddressRateLimits,
+    exhausted_limits: AddressRateLimits,
 }
 
 thread_local! {
@@ -41,12 +41,12 @@ pub fn check(data: &[u8]) {
         |DnsFixture {
              zone,
              registry,
-             spent,
+             exhausted_limits,
          }| {
             let mut ask = |transport: Transport<'_>| respond(zone, registry, data, transport);
             let over_tcp = ask(Transport::Tcp);
             let over_udp = ask(udp_transport(&mut AddressRateLimits::default()));
-            let limited = ask(udp_transport(spent));
+            let limited = ask(udp_transport(exhausted_limits));
             if over_tcp.is_empty() {
                 return assert!(over_udp.is_empty() && limited.is_empty());
             }
@@ -71,7 +71,7 @@ fn respond(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Tran
         let scratch = &mut ResponseBuffers::default();
         let look_up = |name: &str| Lookup::Found(registry.dns_entry(name));
         zone.answer(message, CLIENT_ADDRESS, transport, scratch, look_up);
-        scratch.answer().to_vec()
+        scratch.last_response().to_vec()
     })
 }
 
@@ -100,22 +100,22 @@ impl DnsFixture {
         for (group, name, host) in few.into_iter().chain(wide) {
             let service = ServiceKey::from_client(&NamespaceId::default(), group, name);
             let place = Endpoint::new(&host, 80, "");
-            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
-        let (zone, mut spent) = (
+        let (zone, mut exhausted_limits) = (
             Zone::new("nacos", 5, Host::Address(CLIENT_ADDRESS)),
             AddressRateLimits::default(),
         );
         // The response to the second query exceeds the free size by one byte, which exhausts the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = encode_message(&build_query(name, kind));
-            while respond(&zone, &mut registry, &message, udp_transport(&mut spent)).len() > message.len() {}
+            while respond(&zone, &mut registry, &message, udp_transport(&mut exhausted_limits)).len() > message.len() {}
         }
         DnsFixture {
             zone,
             registry,
-            spent,
+            exhausted_limits,
         }
     }
 }

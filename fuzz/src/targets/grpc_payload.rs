@@ -147,7 +147,7 @@ fn parse_json<'a, M: serde::Deserialize<'a>>(text: &'a [u8]) -> Option<M> {
 }
 
 fn encode_checked_payload<M: Message>(message: &M) -> Payload {
-    let payload = Payload::decode(nacos::payload(message)).expect("what is written is a payload");
+    let payload = Payload::decode(nacos::encode_payload(message)).expect("what is written is a payload");
     assert_eq!(payload.type_name(), M::TYPE);
     let value = serde_json::from_slice(payload.json()).expect("with JSON in it");
     assert!(!has_null(&value), "{value}");

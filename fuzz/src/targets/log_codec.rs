@@ -53,7 +53,7 @@ fn check_generated_record(data: &[u8]) {
     let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][input.number_below(3)];
     let previous = Checksum(input.u32());
     let payload = Bytes::copy_from_slice(input.length_prefixed_bytes());
-    let entry = Entry::seal(id, kind, payload, previous);
+    let entry = Entry::with_checksum(id, kind, payload, previous);
     let record = encode_entry(&entry);
     let mut followed = record.clone();
     followed.extend_from_slice(input.rest());
@@ -84,7 +84,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
             term: Term(3),
             index: Index(7),
         };
-        encode_entry(&Entry::seal(
+        encode_entry(&Entry::with_checksum(
             id,
             kind,
             Bytes::from_static(payload),

@@ -8,7 +8,7 @@
 
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 use storage::ClusterId;
-use storage::mark::{Mark, SLOT_BYTES, SLOT_STRIDE, SlotError, Slots, decode_slot, encode_slot};
+use storage::mark::{LogCheckpoint, SLOT_BYTES, SLOT_STRIDE, SlotError, CheckpointSlots, decode_slot, encode_slot};
 
 use crate::alloc::assert_memory_limit;
 use crate::damage::SECTOR_BYTES;
@@ -30,7 +30,7 @@ pub fn check(data: &[u8]) {
 
 fn check_raw_bytes(data: &[u8]) {
     let slot = assert_memory_limit("decode_slot", 0, || decode_slot(data));
-    let parsed = assert_memory_limit("Slots::parse", 0, || Slots::parse(data));
+    let parsed = assert_memory_limit("Slots::parse", 0, || CheckpointSlots::parse(data));
     let second = decode_slot(data.get(SLOT_STRIDE_BYTES..).unwrap_or_default());
     assert_eq!(parsed, select_slot(slot, second));
     if let Ok((sequence, mark)) = slot {
@@ -45,7 +45,7 @@ fn check_raw_bytes(data: &[u8]) {
 }
 
 /// An independent implementation of the slot selection rule.
-fn select_slot(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), SlotError>) -> Slots {
+fn select_slot(first: Result<(u64, LogCheckpoint), SlotError>, second: Result<(u64, LogCheckpoint), SlotError>) -> CheckpointSlots {
     let one_bad = first.is_err() || second.is_err();
     let newest = [first, second]
         .into_iter()
@@ -53,12 +53,12 @@ fn select_slot(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark)
         .rev()
         .max_by_key(|(sequence, _)| *sequence);
     match newest {
-        Some((sequence, mark)) => Slots::Read {
+        Some((sequence, mark)) => CheckpointSlots::Read {
             mark,
             sequence,
             one_bad,
         },
-        None => Slots::Lost,
+        None => CheckpointSlots::Lost,
     }
 }
 
@@ -89,7 +89,7 @@ fn check_generated_file(data: &[u8]) {
 }
 
 /// Flips one bit of each byte in each slot, a different one in each run.
-fn check_bit_flips(file: &[u8], newer: usize, marks: [Mark; 2], bit: usize) {
+fn check_bit_flips(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], bit: usize) {
     let mut file = file.to_vec();
     for slot in 0..2 {
         let mut damaged = [false; 2];
@@ -123,24 +123,24 @@ fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
     file[start..start + SLOT_BYTES] != before
 }
 
-fn assert_selected_slot(file: &[u8], newer: usize, marks: [Mark; 2], damaged: [bool; 2]) {
+fn assert_selected_slot(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], damaged: [bool; 2]) {
     let older = 1 - newer;
     let expected = match (damaged[newer], damaged[older]) {
         (true, true) => None,
         (true, false) => Some((marks[older], true)),
         (false, other) => Some((marks[newer], other)),
     };
-    let found = match Slots::parse(file) {
-        Slots::Read { mark, one_bad, .. } => Some((mark, one_bad)),
-        Slots::Lost | Slots::Missing => None,
+    let found = match CheckpointSlots::parse(file) {
+        CheckpointSlots::Read { mark, one_bad, .. } => Some((mark, one_bad)),
+        CheckpointSlots::Lost | CheckpointSlots::Missing => None,
     };
     assert_eq!(found, expected, "damaged: {damaged:?}, newer: {newer}");
 }
 
-fn arbitrary_mark(input: &mut Input<'_>) -> Mark {
+fn arbitrary_mark(input: &mut Input<'_>) -> LogCheckpoint {
     let some = |number: u64| (number != 0).then_some(number);
     let some_cluster = |id: u128| (id != 0).then_some(ClusterId(id));
-    Mark {
+    LogCheckpoint {
         cluster_id: some_cluster(input.u128()),
         node_id: NodeId(input.number()),
         incarnation: Incarnation(input.u64()),
@@ -167,7 +167,7 @@ fn entry_id(input: &mut Input<'_>) -> EntryId {
 
 /// Seed inputs: a slot, a file, and corrupted versions of both.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
-    let mark = Mark {
+    let mark = LogCheckpoint {
         cluster_id: Some(ClusterId(0xc1)),
         node_id: NodeId(1),
         incarnation: Incarnation(77),
@@ -175,14 +175,14 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         suspicion: Some(Boot(2)),
         term: Term(5),
         vote: Some(NodeId(2)),
-        ..Mark::default()
+        ..LogCheckpoint::default()
     };
     let slot = encode_slot(9, &mark).to_vec();
     let mut file = slot.clone();
     file.resize(SLOT_STRIDE_BYTES, 0);
     file.extend(encode_slot(
         10,
-        &Mark {
+        &LogCheckpoint {
             term: Term(6),
             ..mark
         },

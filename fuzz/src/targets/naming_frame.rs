@@ -10,7 +10,7 @@ use bytes::Bytes;
 use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
+    BUCKET_COUNT, Batch, RecordBody, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
     Revision, Stamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
@@ -63,15 +63,15 @@ fn sample_messages() -> Vec<Message> {
         origin: ORIGIN,
         known: Revision(300),
         newest: Revision(302),
-        sums: Box::new(std::array::from_fn(|bucket| bucket as u64 * 0x0101_0101)),
-        silent_ms: 40,
+        checksums: Box::new(std::array::from_fn(|bucket| bucket as u64 * 0x0101_0101)),
+        since_contact_ms: 40,
         absent_ms,
     };
     vec![
         Message::Hello {
             origin: ORIGIN,
-            knows: Some((Origin { node: 1, boot: 3 }, Revision(12))),
-            lacks: Some(IncompleteData { awaits_ms: 14_000 }),
+            known_revision: Some((Origin { node: 1, boot: 3 }, Revision(12))),
+            incomplete: Some(IncompleteData { remaining_wait_ms: 14_000 }),
         },
         Message::Changes(Arc::new(Batch {
             origin: ORIGIN,
@@ -79,25 +79,25 @@ fn sample_messages() -> Vec<Message> {
             through: Revision(4),
             deltas: sample_deltas(),
         })),
-        Message::Known {
+        Message::Ack {
             origin: ORIGIN,
             known: Revision(4),
-            go_on: true,
+            resume: true,
         },
         Message::Verify {
-            heard: vec![heard(None), heard(Some(1_500))],
+            digests: vec![heard(None), heard(Some(1_500))],
             times,
-            lacks: None,
-            begin_again: true,
+            incomplete: None,
+            resync: true,
         },
-        Message::Alive { times },
-        Message::AskVerify,
-        Message::Ask {
+        Message::Heartbeat { times },
+        Message::RequestDigests,
+        Message::RequestBuckets {
             origin: ORIGIN,
             buckets: vec![0, 7, BUCKET_COUNT - 1],
             after: None,
         },
-        Message::Ask {
+        Message::RequestBuckets {
             origin: ORIGIN,
             buckets: vec![7],
             after: sample_deltas().pop().map(|delta| delta.key),
@@ -115,24 +115,24 @@ fn sample_messages() -> Vec<Message> {
 
 /// A change of each kind, for two services.
 fn sample_deltas() -> Vec<Delta> {
-    let live = Body::Live {
-        instance: instance(),
+    let live = RecordBody::Live {
+        instance: sample_instance(),
         healthy: true,
     };
     let bodies = [
-        (Owner::Beats, Some(live.clone())),
+        (Owner::Heartbeats, Some(live.clone())),
         (
             Owner::Connection("1790000000000_10.0.0.9_40000".into()),
             Some(live),
         ),
-        (Owner::Beats, Some(Body::Tombstone { keep_ms: 90_000 })),
-        (Owner::Beats, None),
+        (Owner::Heartbeats, Some(RecordBody::Tombstone { keep_ms: 90_000 })),
+        (Owner::Heartbeats, None),
     ];
     let numbered = bodies.into_iter().zip(1u16..);
     numbered
         .map(|((owner, body), number)| Delta {
             key: RecordKey {
-                service: service(if number < 4 { "orders" } else { "users" }),
+                service: sample_service(if number < 4 { "orders" } else { "users" }),
                 endpoint: Endpoint::new("10.0.0.1", 8_080 + number, ""),
                 owner,
             },
@@ -143,11 +143,11 @@ fn sample_deltas() -> Vec<Delta> {
         .collect()
 }
 
-fn service(name: &str) -> ServiceKey {
+fn sample_service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new("dev"), "DEFAULT_GROUP", name)
 }
 
-fn instance() -> Arc<Instance> {
+fn sample_instance() -> Arc<Instance> {
     Arc::new(Instance {
         weight: 2.5,
         enabled: false,
@@ -158,7 +158,7 @@ fn instance() -> Arc<Instance> {
 }
 
 fn forwarded_request_frames() -> Vec<Frame> {
-    let full = instance();
+    let full = sample_instance();
     let operations = [
         OperationKind::Register {
             instance: Arc::clone(&full),
@@ -169,33 +169,33 @@ fn forwarded_request_frames() -> Vec<Frame> {
         OperationKind::Beat { full: None },
         OperationKind::Beat { full: Some(full) },
     ];
-    let done = [
-        OperationResult::Yes,
+    let result = [
+        OperationResult::Success,
         OperationResult::Beat { interval_ms: 5_000 },
         OperationResult::UnknownBeat,
         OperationResult::WrongKind(Kind::Ephemeral),
         OperationResult::WrongKind(Kind::Persistent),
         OperationResult::Full,
-        OperationResult::NotHere,
+        OperationResult::NotExecuted,
     ];
-    let requests = operations.map(|what| {
+    let requests = operations.map(|kind| {
         Frame::Request(Request {
             id: 300,
-            asked: Stamp(1_790_000_000_000),
-            above: Stamp(1_789_999_999_000),
+            received_stamp: Stamp(1_790_000_000_000),
+            highest_known_stamp: Stamp(1_789_999_999_000),
             operation: InstanceOperation {
-                service: service("orders"),
+                service: sample_service("orders"),
                 endpoint: Endpoint::new("host.example", 80, "c1"),
-                what,
+                kind,
             },
         })
     });
     let mut records = sample_deltas().into_iter();
-    let replies = done.map(|done| {
+    let replies = result.map(|result| {
         let record = records.next().map(|delta| (ORIGIN, delta));
         Frame::Reply(Reply {
             id: 301,
-            done,
+            result,
             record,
         })
     });

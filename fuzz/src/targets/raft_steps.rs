@@ -15,13 +15,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     AppendReply, Body, Boot, Change, Checksum, Config, Configuration, DiskSpaceLevel, Entry, EntryId,
-    EntryKind, HardState, Identity, Index, Input as Step, Load, LoadResult, LoadTarget, LogBase, Message,
+    EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogBase, Message,
     NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Status,
     Term, Token,
 };
 
 use crate::input::Input;
-use crate::messages::{ReceiverState, arbitrary_message, configuration, incarnation, member, membership};
+use crate::messages::{ReceiverState, arbitrary_message, arbitrary_membership, incarnation, member, membership};
 use crate::mutate::SplitMix64;
 
 /// Number of inputs in a run.
@@ -216,15 +216,15 @@ struct Node {
     /// The data that would survive a crash now.
     disk: Disk,
     /// The data after all issued writes, as in the page cache.
-    page: Disk,
+    page_cache: Disk,
     /// Writes that were issued and are not confirmed yet.
     queue: VecDeque<Persist>,
     token: Token,
-    loads: VecDeque<Load>,
+    loads: VecDeque<LoadRequest>,
     /// Last index that was emitted for applying, and last index that was applied.
-    given: Index,
+    emitted: Index,
     applied: Index,
-    making: Option<Index>,
+    pending_snapshot: Option<Index>,
     installing: Option<SnapshotMeta>,
     /// Reads that have no response yet.
     readers: BTreeSet<ReadId>,
@@ -249,14 +249,14 @@ impl Node {
             config,
             seed,
             boot: 1,
-            page: disk.clone(),
+            page_cache: disk.clone(),
             disk,
             queue: VecDeque::new(),
             token: Token(0),
             loads: VecDeque::new(),
-            given: applied,
+            emitted: applied,
             applied,
-            making: None,
+            pending_snapshot: None,
             installing: None,
             readers: BTreeSet::new(),
             next_id: 1,
@@ -314,7 +314,7 @@ impl Node {
         ReceiverState {
             term: self.raft.status().term.0,
             boot: self.boot,
-            ..self.page.log.clone()
+            ..self.page_cache.log.clone()
         }
     }
 
@@ -357,7 +357,7 @@ impl Node {
     }
 
     fn apply(&mut self, input: &mut Input<'_>) {
-        let waiting = self.given.0.saturating_sub(self.applied.0);
+        let waiting = self.emitted.0.saturating_sub(self.applied.0);
         if waiting == 0 || self.installing.is_some() {
             return;
         }
@@ -374,7 +374,7 @@ impl Node {
         let Some(load) = self.loads.remove(place) else {
             return;
         };
-        let result = match (load.what, input.u8()) {
+        let result = match (load.target, input.u8()) {
             (_, 0xf8..) => LoadResult::Gone,
             (LoadTarget::Entries { range, bytes_max }, odd) => {
                 let first = range.start.0.saturating_sub(u64::from(odd == 0xf7));
@@ -427,11 +427,11 @@ impl Node {
 
     fn complete_snapshot_work(&mut self, input: &mut Input<'_>) {
         if let Some(meta) = self.installing.take() {
-            (self.applied, self.given) = (meta.last.index, meta.last.index);
+            (self.applied, self.emitted) = (meta.last.index, meta.last.index);
             self.raft.step(Step::Installed(meta));
             return;
         }
-        let Some(at_least) = self.making.take() else {
+        let Some(at_least) = self.pending_snapshot.take() else {
             return;
         };
         let point = self.disk.log.log_position_at(self.applied.0);
@@ -450,9 +450,9 @@ impl Node {
         };
         if meta.is_some() {
             self.disk.snapshot = meta.clone();
-            self.page.snapshot = meta.clone();
+            self.page_cache.snapshot = meta.clone();
         }
-        self.raft.step(Step::SnapshotMade(meta));
+        self.raft.step(Step::SnapshotCreated(meta));
     }
 
     /// Makes the next writes durable, and sends their messages.
@@ -480,15 +480,15 @@ impl Node {
         for persist in self.queue.drain(..).take(written) {
             self.disk.write(&persist, Boot(self.boot));
         }
-        self.page = self.disk.clone();
+        self.page_cache = self.disk.clone();
         self.boot += 1;
         if self.installing.take().is_some() || self.applied < self.disk.log.base.id.index {
             self.applied = self.applied.max(self.disk.log.base.id.index);
         }
-        self.given = self.applied;
+        self.emitted = self.applied;
         self.loads.clear();
         self.readers.clear();
-        self.making = None;
+        self.pending_snapshot = None;
         self.token = Token(0);
         let recovered = self.disk.recovered_state(self.applied);
         self.raft = start_raft(self.config, self.boot, recovered, self.seed);
@@ -503,7 +503,7 @@ impl Node {
         if effects
             .persist
             .as_ref()
-            .is_some_and(|persist| self.page.would_abort(persist))
+            .is_some_and(|persist| self.page_cache.would_abort(persist))
         {
             self.restart(usize::MAX);
             return;
@@ -513,10 +513,10 @@ impl Node {
         }
         for entry in effects.apply {
             assert!(
-                entry.id.index == self.given.next(),
+                entry.id.index == self.emitted.next(),
                 "applies {} after {}",
                 entry.id.index,
-                self.given
+                self.emitted
             );
             let at = entry.id.index.0;
             let found = self.disk.log.log_position_at(at).map(|point| point.id);
@@ -524,7 +524,7 @@ impl Node {
                 found == Some(entry.id),
                 "applies {at}, the disk has {found:?} there"
             );
-            self.given = entry.id.index;
+            self.emitted = entry.id.index;
         }
         if let Some(persist) = effects.persist {
             assert!(
@@ -534,7 +534,7 @@ impl Node {
                 self.token
             );
             self.token = persist.token;
-            self.page.write(&persist, Boot(self.boot));
+            self.page_cache.write(&persist, Boot(self.boot));
             self.queue.push_back(persist);
         }
         self.loads.extend(effects.load);
@@ -547,7 +547,7 @@ impl Node {
         }
         match effects.snapshot {
             None => {}
-            Some(SnapshotWork::Make { at_least }) => self.making = Some(at_least),
+            Some(SnapshotWork::Create { at_least }) => self.pending_snapshot = Some(at_least),
             Some(SnapshotWork::Install(meta)) => {
                 assert!(
                     self.disk.log.base.id == meta.last,
@@ -577,10 +577,10 @@ impl Node {
             self.disk.last_index()
         );
         assert!(
-            now.last == self.page.last_index(),
+            now.last == self.page_cache.last_index(),
             "the log ends at {}, it was given {}",
             now.last,
-            self.page.last_index()
+            self.page_cache.last_index()
         );
         self.status = now;
     }
@@ -671,7 +671,7 @@ fn initial_disk(choice: u8) -> Disk {
     let configuration = match choice & 3 {
         0 => membership([1, 2, 3]),
         1 => membership([1]),
-        2 => configuration(&mut Input::new(&[0x07, 0xf5])),
+        2 => arbitrary_membership(&mut Input::new(&[0x07, 0xf5])),
         _ => return disk,
     };
     let base = LogBase {
@@ -689,7 +689,7 @@ fn initial_disk(choice: u8) -> Disk {
             term: Term(1),
             index: Index(1),
         };
-        disk.log.log = vec![Entry::seal(
+        disk.log.log = vec![Entry::with_checksum(
             id,
             EntryKind::Configuration,
             configuration.encode(),
@@ -708,9 +708,9 @@ fn initial_disk(choice: u8) -> Disk {
 /// Seed inputs: random bytes for each initial state.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let run = |n: u8| {
-        let mut dice = SplitMix64::new(u64::from(n));
-        let length = 300 + dice.next_below(900);
-        let mut bytes = dice.bytes(length);
+        let mut rng = SplitMix64::new(u64::from(n));
+        let length = 300 + rng.next_below(900);
+        let mut bytes = rng.bytes(length);
         bytes[0] = n;
         (format!("seed-{n:02}"), bytes)
     };

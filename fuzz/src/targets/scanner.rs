@@ -6,7 +6,7 @@
 //!   and never other data. If an intact batch follows the damage, the scan reports this. That distinguishes damage from
 //!   an incomplete write.
 
-use storage::journal::{Item, Scan, scan, scan_items};
+use storage::journal::{BatchItem, JournalScan, scan, scan_items};
 
 use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
@@ -37,7 +37,7 @@ fn check_raw_bytes(data: &[u8]) {
     let (intact, same) = scan_all(&data[..found.valid_bytes as usize]);
     assert_eq!(
         intact,
-        Scan {
+        JournalScan {
             bad: None,
             ..found.clone()
         }
@@ -58,13 +58,13 @@ fn check_raw_bytes(data: &[u8]) {
     }
 }
 
-fn scan_all(bytes: &[u8]) -> (Scan, Vec<Operation>) {
+fn scan_all(bytes: &[u8]) -> (JournalScan, Vec<Operation>) {
     let mut operations = Vec::new();
     let found = scan_items(bytes, &mut |item| operations.push(to_operation(&item)));
     (found, operations)
 }
 
-fn to_operation(item: &Item<'_>) -> Operation {
+fn to_operation(item: &BatchItem<'_>) -> Operation {
     (
         item.keyspace,
         item.key.to_vec(),

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use engine::settings::{Loaded, Mistakes, read};
+use engine::settings::{LoadedSettings, Mistakes, read};
 
 /// Checks that parsing a settings file is deterministic and that secrets are not printed.
 pub fn check(data: &[u8]) {
@@ -28,13 +28,13 @@ pub fn check(data: &[u8]) {
     }
 }
 
-fn read_file(data: &[u8]) -> Result<Loaded, Mistakes> {
+fn read_file(data: &[u8]) -> Result<LoadedSettings, Mistakes> {
     let file = Some(Path::new("settings.env"));
     read(BTreeMap::new(), BTreeMap::new(), file, |_| Ok(data.to_vec()))
 }
 
 /// If the cluster token occurs only once in the file, as a plain value, the printed settings must not contain it.
-fn assert_no_secret_printed(text: &str, found: &Loaded) {
+fn assert_no_secret_printed(text: &str, found: &LoadedSettings) {
     let mut lines = text
         .lines()
         .filter_map(|line| line.strip_prefix("RNACOS_CLUSTER_TOKEN="));

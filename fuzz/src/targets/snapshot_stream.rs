@@ -21,7 +21,7 @@ pub(super) type Row = (Vec<u8>, Vec<u8>);
 struct SnapshotReadResult {
     head: Option<(LogBase, Configuration)>,
     rows: Vec<Row>,
-    is_whole: bool,
+    is_complete: bool,
 }
 
 /// Checks that intact snapshots round-trip and corrupt snapshots end with an error.
@@ -37,7 +37,7 @@ fn read_snapshot(data: &[u8]) -> SnapshotReadResult {
     let mut found = SnapshotReadResult {
         head: None,
         rows: Vec::new(),
-        is_whole: false,
+        is_complete: false,
     };
     let Ok(mut stream) = SnapshotStream::new(data, data.len() as u64) else {
         return found;
@@ -52,7 +52,7 @@ fn read_snapshot(data: &[u8]) -> SnapshotReadResult {
             }
         }
     }
-    found.is_whole = true;
+    found.is_complete = true;
     found
 }
 
@@ -69,7 +69,7 @@ fn check_generated_file(data: &[u8]) {
     let rows = arbitrary_rows(&mut input);
     let file = encode_snapshot(point, &configuration, &rows, 1 + input.number_below(200));
     let whole = read_snapshot(&file);
-    assert!(whole.is_whole);
+    assert!(whole.is_complete);
     assert_eq!(whole.head, Some((point, configuration.clone())));
     assert_eq!(whole.rows, rows);
     let mut damaged = file.clone();
@@ -85,7 +85,7 @@ fn check_generated_file(data: &[u8]) {
         return;
     }
     let found = read_snapshot(&damaged);
-    assert!(!found.is_whole, "damage that is not told");
+    assert!(!found.is_complete, "damage that is not told");
     assert!(rows.starts_with(&found.rows), "a row that was not written");
     if let Some(head) = found.head {
         assert_eq!(head, (point, configuration), "another head");

@@ -22,7 +22,7 @@ pub fn check(data: &[u8]) {
             read_transfer(file, &mut |found| {
                 items.extend(match found {
                     SourceEvent::Item(item) => Some(item),
-                    SourceEvent::Left(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
+                    SourceEvent::Skipped(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
                 });
                 Ok(())
             })

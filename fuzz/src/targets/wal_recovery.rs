@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, Persist, Term, Token};
-use storage::mark::{Mark, Slots};
+use storage::mark::{LogCheckpoint, CheckpointSlots};
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
 use crate::damage::Damage;
@@ -75,7 +75,7 @@ struct FileImage {
 /// A data directory, and the data that was written to it.
 struct DataDirImage {
     /// All directories below the root, including empty ones, which fjall needs.
-    folders: Vec<PathBuf>,
+    directories: Vec<PathBuf>,
     files: Vec<FileImage>,
     /// Entries starting at index 1.
     entries: Vec<Entry>,
@@ -87,7 +87,7 @@ struct DataDirImage {
     boot: Boot,
     applied: Index,
     /// The recorded vote and fsync position, before any corruption.
-    mark: Mark,
+    mark: LogCheckpoint,
 }
 
 // --- invariants -----------------------------------------------------------------------------------
@@ -106,7 +106,7 @@ impl DataDirImage {
             if let Some(damage) = Damage::choose(input, file.bytes.len()) {
                 damage.apply(&mut file.bytes);
                 file.length = match damage {
-                    Damage::Cut { length } if input.read_bool() => length as u64,
+                    Damage::Truncate { length } if input.read_bool() => length as u64,
                     _ => file.length,
                 };
             }
@@ -114,7 +114,7 @@ impl DataDirImage {
         files
     }
 
-    fn open(&self, dir: &Path, files: &[FileImage], mark: Option<Mark>) -> OpenOutcome {
+    fn open(&self, dir: &Path, files: &[FileImage], mark: Option<LogCheckpoint>) -> OpenOutcome {
         let opened = match DataDir::open(dir).and_then(|directory| directory.start(options())) {
             Ok(opened) => opened,
             Err(error) => {
@@ -212,10 +212,10 @@ impl DataDirImage {
 }
 
 /// The vote and fsync position that can still be read after the corruption.
-fn readable_mark(files: &[FileImage]) -> Option<Mark> {
-    match Slots::parse(file_content(files, "mark")) {
-        Slots::Read { mark, .. } => Some(mark),
-        Slots::Missing | Slots::Lost => None,
+fn readable_mark(files: &[FileImage]) -> Option<LogCheckpoint> {
+    match CheckpointSlots::parse(file_content(files, "mark")) {
+        CheckpointSlots::Read { mark, .. } => Some(mark),
+        CheckpointSlots::Missing | CheckpointSlots::Lost => None,
     }
 }
 
@@ -270,7 +270,7 @@ impl Writer {
                 "x".repeat(index.0 as usize)
             ));
             let id = EntryId { term, index };
-            let entry = Entry::seal(id, EntryKind::Command, payload, self.last.checksum);
+            let entry = Entry::with_checksum(id, EntryKind::Command, payload, self.last.checksum);
             self.last = LogBase {
                 id,
                 checksum: entry.checksum,
@@ -363,13 +363,13 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
         writer.handle.take().expect("running").close();
     }
     // Files copied at this point look as they would after a crash: they contain everything written, synced or not.
-    let (folders, files) = read_files(dir.path());
+    let (directories, files) = read_files(dir.path());
     let mark = readable_mark(&files).expect("a mark");
     if let Some(handle) = writer.handle.take() {
         handle.close();
     }
     DataDirImage {
-        folders,
+        directories,
         files,
         entries: writer.entries,
         batches,
@@ -459,7 +459,7 @@ fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
 impl DataDirImage {
     /// Creates the directory with these files.
     fn write(&self, root: &Path, files: &[FileImage]) {
-        for dir in &self.folders {
+        for dir in &self.directories {
             fs::create_dir_all(root.join(dir)).expect("created");
         }
         for content in files {
@@ -543,9 +543,9 @@ mod tests {
     fn random_damage_yields_healthy_and_suspect_directories() {
         ignore_third_party_panics();
         let mut seen = [0; 3];
-        let mut dice = crate::mutate::SplitMix64::new(7);
+        let mut rng = crate::mutate::SplitMix64::new(7);
         for _ in 0..80 {
-            let data = dice.bytes(24);
+            let data = rng.bytes(24);
             let mut input = Input::new(&data);
             let image = &data_dir_images()[input.number_below(data_dir_images().len())];
             let files = image.corrupted_files(&mut input);

@@ -62,9 +62,9 @@ pub fn check_register(operations: &[&Operation]) -> CheckResult {
             _ => true,
         })
         .collect();
-    match Search::new(&without_unseen).run() {
+    match LinearizationSearch::new(&without_unseen).run() {
         found if found == CheckResult::Linearizable || without_unseen.len() == all.len() => found,
-        _ => Search::new(&all).run(),
+        _ => LinearizationSearch::new(&all).run(),
     }
 }
 
@@ -101,13 +101,13 @@ fn apply(operation: &Operation, value: u32) -> Option<u32> {
 
 /// State of the register after the operations linearized so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-struct State {
+struct RegisterState {
     value: u32,
     /// True if the last linearized operation has an unknown outcome. The next operation must then depend on its effect.
     to_be_seen: bool,
 }
 
-impl State {
+impl RegisterState {
     /// Returns the state after this operation, or `None` if the operation cannot come next or can be pruned.
     ///
     /// An unknown operation may never have happened. Linearizing it is useful only if it changes the value and the next
@@ -162,15 +162,15 @@ impl LinearizedSet {
 #[derive(Debug, Default)]
 struct VisitedCache {
     /// For each set of known operations and state: the sets of unknown operations that were linearized to reach it.
-    spent: HashMap<(Vec<u64>, State), Vec<Vec<u64>>>,
+    unknown_sets: HashMap<(Vec<u64>, RegisterState), Vec<Vec<u64>>>,
     count: usize,
 }
 
 impl VisitedCache {
     /// Caches a pair. Returns false if it can be pruned: the same known operations and state were already reached with
     /// a subset of these unknown operations, which allows at least the same continuations.
-    fn insert(&mut self, placed: &LinearizedSet, state: State) -> bool {
-        let spent = self.spent.entry((placed.known.clone(), state)).or_default();
+    fn insert(&mut self, placed: &LinearizedSet, state: RegisterState) -> bool {
+        let spent = self.unknown_sets.entry((placed.known.clone(), state)).or_default();
         let covers = |less: &Vec<u64>| {
             less.iter()
                 .zip(&placed.unknown)
@@ -194,7 +194,7 @@ struct HistoryEvent {
 
 /// State of the search. Events of operations that are not yet linearized form a doubly linked list of indexes into
 /// `events`. Index 0 is the list head.
-struct Search<'a> {
+struct LinearizationSearch<'a> {
     operations: &'a [&'a Operation],
     events: Vec<HistoryEvent>,
     next: Vec<usize>,
@@ -207,7 +207,7 @@ struct Search<'a> {
     required: usize,
 }
 
-impl<'a> Search<'a> {
+impl<'a> LinearizationSearch<'a> {
     fn new(operations: &'a [&'a Operation]) -> Self {
         let mut moments = Vec::new();
         let mut required = 0;
@@ -270,8 +270,8 @@ impl<'a> Search<'a> {
     fn run(mut self) -> CheckResult {
         let mut remembered = VisitedCache::default();
         let mut placed = LinearizedSet::empty(self.operations.len());
-        let mut taken: Vec<(usize, State)> = Vec::new();
-        let mut state = State {
+        let mut taken: Vec<(usize, RegisterState)> = Vec::new();
+        let mut state = RegisterState {
             value: ABSENT,
             to_be_seen: false,
         };
@@ -325,9 +325,9 @@ impl<'a> Search<'a> {
     /// linearizing it later cannot yield additional results.
     fn backtrack(
         &mut self,
-        taken: &mut Vec<(usize, State)>,
+        taken: &mut Vec<(usize, RegisterState)>,
         placed: &mut LinearizedSet,
-    ) -> Option<(usize, State)> {
+    ) -> Option<(usize, RegisterState)> {
         loop {
             let (place, before) = taken.pop()?;
             let operation = self.events[place].operation;
@@ -534,21 +534,21 @@ mod tests {
 
     /// Generates operations that take effect in the middle of their duration. One in fourteen has an unknown outcome.
     fn linearizable_history(seed: u64) -> Vec<Operation> {
-        let mut dice = SeededRng::new(seed);
+        let mut rng = SeededRng::new(seed);
         let mut history = Vec::new();
         let mut value = ABSENT;
         for number in 1..=100_u32 {
             // Times are multiples of 1,000 plus a unique offset, so that no two are equal.
             let effect = u64::from(number) * 1000;
             let unique = u64::from(number);
-            let from = effect.saturating_sub(dice.next_in_range(0, 3) * 1000) + unique;
-            let to = effect + dice.next_in_range(0, 3) * 1000 + 500 + unique;
-            let unknown = dice.chance(7);
-            let (action, answer) = match dice.next_below(4) {
+            let from = effect.saturating_sub(rng.next_in_range(0, 3) * 1000) + unique;
+            let to = effect + rng.next_in_range(0, 3) * 1000 + 500 + unique;
+            let unknown = rng.chance(7);
+            let (action, response) = match rng.next_below(4) {
                 0 => (Action::Read, OperationResult::Value(value)),
                 1 => (Action::Delete, OperationResult::Applied),
                 2 => {
-                    let expected = if dice.chance(50) { value } else { number + 1000 };
+                    let expected = if rng.chance(50) { value } else { number + 1000 };
                     let hit = expected == value;
                     (
                         Action::Cas {
@@ -564,8 +564,8 @@ mod tests {
                 }
                 _ => (Action::Write(number), OperationResult::Applied),
             };
-            let happens = !unknown || dice.chance(50);
-            match (action, answer) {
+            let happens = !unknown || rng.chance(50);
+            match (action, response) {
                 (Action::Write(new) | Action::Cas { new, .. }, OperationResult::Applied) if happens => {
                     value = new
                 }
@@ -574,7 +574,7 @@ mod tests {
             }
             history.push(operation(
                 action,
-                if unknown { OperationResult::Unknown } else { answer },
+                if unknown { OperationResult::Unknown } else { response },
                 from,
                 to,
             ));
@@ -594,12 +594,12 @@ mod tests {
                 _ => None,
             })
             .collect();
-        let mut dice = SeededRng::new(seed ^ 0xBAD);
+        let mut rng = SeededRng::new(seed ^ 0xBAD);
         let mut reads: Vec<usize> = (0..history.len())
             .filter(|at| matches!(history[*at].answer, OperationResult::Value(_)))
             .collect();
         while !reads.is_empty() {
-            let at = reads.swap_remove(dice.next_below(reads.len()));
+            let at = reads.swap_remove(rng.next_below(reads.len()));
             let started = history[at].invoked.order;
             let stale = finished.iter().find(|(_, _, returned)| {
                 finished

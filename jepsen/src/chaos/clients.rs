@@ -36,18 +36,18 @@ enum ClientKind {
     /// Uses a random node for each operation, with a timeout of one second.
     Roaming,
     /// Uses a random node for each operation, with a timeout longer than a failover.
-    Patient,
+    LongTimeout,
 }
 
 impl ClientKind {
     fn for_client(client: usize) -> Self {
-        [Self::Bound, Self::Roaming, Self::Patient][client % 3]
+        [Self::Bound, Self::Roaming, Self::LongTimeout][client % 3]
     }
 
     fn request_timeout(self) -> Duration {
         match self {
             Self::Bound | Self::Roaming => Duration::from_secs(1),
-            Self::Patient => Duration::from_secs(8),
+            Self::LongTimeout => Duration::from_secs(8),
         }
     }
 }
@@ -60,13 +60,13 @@ pub fn data_id(key: u32) -> String {
 
 /// Encodes a value as config content. The content is a short text, so that its MD5 is not that of a bare number.
 #[must_use]
-pub fn content(value: u32) -> String {
+pub fn encode_value(value: u32) -> String {
     format!("value {value} of a chaos run")
 }
 
 /// Decodes the value from config content. Returns `None` if no client of this run wrote the content.
 #[must_use]
-pub fn value(content: &str) -> Option<u32> {
+pub fn decode_value(content: &str) -> Option<u32> {
     content
         .strip_prefix("value ")?
         .strip_suffix(" of a chaos run")?
@@ -77,36 +77,36 @@ pub fn value(content: &str) -> Option<u32> {
 /// The registers in use, and the source of unique values.
 #[derive(Debug)]
 pub struct Registers {
-    slots: Mutex<Slots>,
+    slots: Mutex<ActiveRegisters>,
     next_value: AtomicU32,
 }
 
 #[derive(Debug)]
-struct Slots {
+struct ActiveRegisters {
     /// The number of each register, and its remaining operation count.
     current: Vec<(u32, u64)>,
     next: u32,
-    dice: SeededRng,
+    rng: SeededRng,
 }
 
 impl Registers {
     /// Creates the first registers.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut dice = SeededRng::new(seed);
+        let mut rng = SeededRng::new(seed);
         let current = (0..REGISTERS as u32)
             .map(|key| {
                 (
                     key,
-                    dice.next_in_range(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1),
+                    rng.next_in_range(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1),
                 )
             })
             .collect();
         Self {
-            slots: Mutex::new(Slots {
+            slots: Mutex::new(ActiveRegisters {
                 current,
                 next: REGISTERS as u32,
-                dice,
+                rng,
             }),
             next_value: AtomicU32::new(1),
         }
@@ -118,7 +118,7 @@ impl Registers {
         let slot = slot % REGISTERS;
         if slots.current[slot].1 == 0 {
             let life = slots
-                .dice
+                .rng
                 .next_in_range(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1);
             slots.current[slot] = (slots.next, life);
             slots.next += 1;
@@ -133,7 +133,7 @@ impl Registers {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner).next
     }
 
-    fn value(&self) -> u32 {
+    fn next_unique_value(&self) -> u32 {
         self.next_value.fetch_add(1, Ordering::Relaxed)
     }
 }
@@ -160,14 +160,14 @@ impl Clients {
             .map(|number| {
                 let one = ClientWorker {
                     number,
-                    habit: ClientKind::for_client(number),
+                    kind: ClientKind::for_client(number),
                     clients: addresses
                         .iter()
                         .map(|address| {
                             Client::new(*address, ClientKind::for_client(number).request_timeout())
                         })
                         .collect(),
-                    dice: SeededRng::new(seed ^ ((number as u64 + 1) << 40)),
+                    rng: SeededRng::new(seed ^ ((number as u64 + 1) << 40)),
                     slot: 0,
                     seen: (0, ABSENT),
                     registers: Arc::clone(registers),
@@ -192,10 +192,10 @@ impl Clients {
 
 struct ClientWorker {
     number: usize,
-    habit: ClientKind,
+    kind: ClientKind,
     /// One client per node.
     clients: Vec<Client>,
-    dice: SeededRng,
+    rng: SeededRng,
     /// Position of the register that was used last.
     slot: usize,
     /// The register that was read last, and its value. A compare-and-set expects this value.
@@ -208,21 +208,21 @@ impl ClientWorker {
     async fn run(mut self, stop: Arc<AtomicBool>) {
         while !stop.load(Ordering::Relaxed) {
             // Often the same register is used again, so that a compare-and-set can follow a read.
-            if !self.dice.chance(SAME_REGISTER_PERCENT) {
-                self.slot = self.dice.next_below(REGISTERS);
+            if !self.rng.chance(SAME_REGISTER_PERCENT) {
+                self.slot = self.rng.next_below(REGISTERS);
             }
             let key = self.registers.next_register(self.slot);
-            let node = match self.habit {
+            let node = match self.kind {
                 ClientKind::Bound => self.number % self.clients.len(),
-                ClientKind::Roaming | ClientKind::Patient => self.dice.next_below(self.clients.len()),
+                ClientKind::Roaming | ClientKind::LongTimeout => self.rng.next_below(self.clients.len()),
             };
             let action = self.choose_action(key);
-            let answer = self.execute(key, node, action).await;
-            if answer == OperationResult::Refused {
+            let response = self.execute(key, node, action).await;
+            if response == OperationResult::Refused {
                 sleep(REJECTED_BACKOFF).await;
             }
             sleep(Duration::from_millis(
-                self.dice
+                self.rng
                     .next_in_range(OPERATION_DELAY_MS.0, OPERATION_DELAY_MS.1),
             ))
             .await;
@@ -233,17 +233,17 @@ impl ClientWorker {
     /// mixed, since Nacos versions differ in what a compare-and-set does if the config does not exist.
     fn choose_action(&mut self, key: u32) -> Action {
         let (seen_key, seen) = self.seen;
-        match self.dice.next_below(10) {
+        match self.rng.next_below(10) {
             0..=4 => Action::Read,
             5..=7 if key.is_multiple_of(2) && seen_key == key && seen != ABSENT => {
                 self.seen = (key, ABSENT);
                 Action::Cas {
                     expected: seen,
-                    new: self.registers.value(),
+                    new: self.registers.next_unique_value(),
                 }
             }
             5 if key % 2 == 1 => Action::Delete,
-            _ => Action::Write(self.registers.value()),
+            _ => Action::Write(self.registers.next_unique_value()),
         }
     }
 
@@ -255,11 +255,11 @@ impl ClientWorker {
             Action::Read => match client.get(&id, true).await {
                 Outcome::Done(None) => OperationResult::Value(ABSENT),
                 // Content that no client wrote maps to a value that matches no write.
-                Outcome::Done(Some(found)) => OperationResult::Value(value(&found).unwrap_or(u32::MAX)),
+                Outcome::Done(Some(found)) => OperationResult::Value(decode_value(&found).unwrap_or(u32::MAX)),
                 Outcome::Refused(_) | Outcome::Unknown(_) => OperationResult::Unknown,
             },
             Action::Write(value) => {
-                let outcome = client.publish(&id, &content(value)).await;
+                let outcome = client.publish(&id, &encode_value(value)).await;
                 self.write_result(outcome.map(|()| true))
             }
             Action::Delete => {
@@ -268,7 +268,7 @@ impl ClientWorker {
             }
             Action::Cas { expected, new } => {
                 let outcome = client
-                    .compare_and_set(&id, &content(expected), &content(new))
+                    .compare_and_set(&id, &encode_value(expected), &encode_value(new))
                     .await;
                 self.write_result(outcome)
             }
@@ -294,8 +294,8 @@ impl ClientWorker {
         match outcome {
             Outcome::Done(true) => OperationResult::Applied,
             Outcome::Done(false) => OperationResult::Mismatch,
-            Outcome::Refused(why) => {
-                if why.contains("space") {
+            Outcome::Refused(reason) => {
+                if reason.contains("space") {
                     self.history.record_disk_full_rejection();
                 }
                 OperationResult::Refused
@@ -311,8 +311,8 @@ mod tests {
 
     #[test]
     fn values_round_trip_and_foreign_content_is_rejected() {
-        assert_eq!(value(&content(17)), Some(17));
-        assert_eq!(value("something else"), None);
+        assert_eq!(decode_value(&encode_value(17)), Some(17));
+        assert_eq!(decode_value("something else"), None);
     }
 
     #[test]

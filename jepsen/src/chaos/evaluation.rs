@@ -19,7 +19,7 @@ pub(super) struct ActivityCounts {
     successes: usize,
     compared: usize,
     acknowledged: usize,
-    told: usize,
+    notifications: usize,
 }
 
 impl ActivityCounts {
@@ -28,7 +28,7 @@ impl ActivityCounts {
             successes: history.success_count(),
             compared: history.cas_success_count(),
             acknowledged: ledger.count(WriteOutcome::Done),
-            told: listeners.notification_count(),
+            notifications: listeners.notification_count(),
         }
     }
 
@@ -45,7 +45,7 @@ impl ActivityCounts {
             successes,
             compared,
             acknowledged,
-            told,
+            notifications,
         } = self;
         let seconds = usize::try_from(duration.as_secs()).unwrap_or(usize::MAX).max(1);
         let wanted = SUCCESSES_PER_SECOND * seconds;
@@ -56,8 +56,8 @@ impl ActivityCounts {
         report.require(acknowledged >= seconds, || {
             format!("only {acknowledged} ledger writes were acknowledged, fewer than {seconds}")
         });
-        report.require(told >= seconds, || {
-            format!("listeners were notified of only {told} changes, fewer than {seconds}")
+        report.require(notifications >= seconds, || {
+            format!("listeners were notified of only {notifications} changes, fewer than {seconds}")
         });
     }
 }

@@ -134,7 +134,7 @@ impl FaultSchedule {
 
     /// Returns the next fault. The first pass begins with one fault of each group, so that a short run has all
     /// groups.
-    pub(super) fn next_fault(&mut self, dice: &mut SeededRng) -> Option<FaultSpec> {
+    pub(super) fn next_fault(&mut self, rng: &mut SeededRng) -> Option<FaultSpec> {
         if self.pass.is_empty() {
             let mut all: Vec<_> = FAULTS
                 .into_iter()
@@ -146,7 +146,7 @@ impl FaultSchedule {
                 0
             };
             for at in (fixed + 1..all.len()).rev() {
-                all.swap(at, fixed + dice.next_below(at - fixed + 1));
+                all.swap(at, fixed + rng.next_below(at - fixed + 1));
             }
             all.reverse();
             self.pass = all;
@@ -166,8 +166,8 @@ mod tests {
             [FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition].into();
         for seed in 0..50 {
             for (groups, nodes, kinds) in [(&all, 5, 20), (&all, 3, 18), (&without_disks, 3, 13)] {
-                let (mut passes, mut dice) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
-                let pass: Vec<_> = (0..kinds).filter_map(|_| passes.next_fault(&mut dice)).collect();
+                let (mut passes, mut rng) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
+                let pass: Vec<_> = (0..kinds).filter_map(|_| passes.next_fault(&mut rng)).collect();
                 let first: BTreeSet<_> = pass.iter().take(groups.len()).map(|row| row.1).collect();
                 assert_eq!(first, *groups, "seed {seed}: {pass:?}");
                 let drawn: BTreeSet<_> = pass.iter().map(|row| row.0).collect();
@@ -178,16 +178,16 @@ mod tests {
 
     #[test]
     fn only_requested_faults_are_scheduled() {
-        let mut dice = SeededRng::new(3);
+        let mut rng = SeededRng::new(3);
         let mut passes = FaultSchedule::new(&[FaultGroup::Pause].into(), 3);
         assert!((0..20).all(|_| {
             passes
-                .next_fault(&mut dice)
+                .next_fault(&mut rng)
                 .is_some_and(|row| row.1 == FaultGroup::Pause)
         }));
         assert!(
             FaultSchedule::new(&BTreeSet::new(), 3)
-                .next_fault(&mut dice)
+                .next_fault(&mut rng)
                 .is_none()
         );
     }

@@ -105,12 +105,12 @@ pub struct History {
     order: AtomicU64,
     operations: Mutex<Vec<Operation>>,
     faults: Mutex<Vec<FaultSpan>>,
-    counts: Counts,
+    counts: OperationCounts,
 }
 
 /// Counters that are read during the run.
 #[derive(Debug, Default)]
-struct Counts {
+struct OperationCounts {
     successes: AtomicUsize,
     compared: AtomicUsize,
     refused_for_space: AtomicUsize,
@@ -125,7 +125,7 @@ impl History {
             order: AtomicU64::new(0),
             operations: Mutex::default(),
             faults: Mutex::default(),
-            counts: Counts::default(),
+            counts: OperationCounts::default(),
         }
     }
 

@@ -21,7 +21,7 @@ use loadtest::content::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::clients::{Registers, content, data_id, value};
+use super::clients::{Registers, encode_value, data_id, decode_value};
 use super::history::{ABSENT, Action, History, HistoryTimestamp, Operation, OperationResult};
 use crate::api::{Client, Outcome};
 use crate::node::POLL_INTERVAL;
@@ -47,28 +47,28 @@ const FAILED_POLL_BACKOFF: Duration = Duration::from_millis(100);
 /// The values that a listener has cached, and the errors that it has found.
 #[derive(Debug, Default)]
 struct ListenerState {
-    has: BTreeMap<u32, u32>,
-    wrong: Vec<String>,
+    values: BTreeMap<u32, u32>,
+    errors: Vec<String>,
 }
 
 /// The running listeners. Dropping this value stops them.
 #[derive(Debug)]
 pub struct Listeners {
     tasks: Vec<JoinHandle<()>>,
-    notes: Vec<Arc<Mutex<ListenerState>>>,
-    told: Arc<AtomicUsize>,
+    states: Vec<Arc<Mutex<ListenerState>>>,
+    notifications: Arc<AtomicUsize>,
 }
 
 struct Listener {
     number: usize,
     /// Index of the only node that the listener uses; `None` if it uses all nodes.
-    bound: Option<usize>,
+    pinned_node: Option<usize>,
     clients: Vec<Client>,
-    dice: SeededRng,
+    rng: SeededRng,
     registers: Arc<Registers>,
     history: Arc<History>,
-    notes: Arc<Mutex<ListenerState>>,
-    told: Arc<AtomicUsize>,
+    state: Arc<Mutex<ListenerState>>,
+    notifications: Arc<AtomicUsize>,
 }
 
 impl Listeners {
@@ -81,33 +81,33 @@ impl Listeners {
         registers: &Arc<Registers>,
         history: &Arc<History>,
     ) -> Self {
-        let told = Arc::new(AtomicUsize::new(0));
-        let bound = (0..addresses.len() * LISTENERS_PER_NODE).map(|number| Some(number % addresses.len()));
-        let (mut tasks, mut notes) = (Vec::new(), Vec::new());
-        for (number, bound) in bound.chain([None]).enumerate() {
+        let notifications = Arc::new(AtomicUsize::new(0));
+        let pinned_node = (0..addresses.len() * LISTENERS_PER_NODE).map(|number| Some(number % addresses.len()));
+        let (mut tasks, mut states) = (Vec::new(), Vec::new());
+        for (number, pinned_node) in pinned_node.chain([None]).enumerate() {
             let listener = Listener {
                 number: first + number,
-                bound,
+                pinned_node,
                 clients: addresses
                     .iter()
                     .map(|address| Client::new(*address, LISTENER_TIMEOUT))
                     .collect(),
-                dice: SeededRng::new(seed ^ ((number as u64 + 1) << 48)),
+                rng: SeededRng::new(seed ^ ((number as u64 + 1) << 48)),
                 registers: Arc::clone(registers),
                 history: Arc::clone(history),
-                notes: Arc::default(),
-                told: Arc::clone(&told),
+                state: Arc::default(),
+                notifications: Arc::clone(&notifications),
             };
-            notes.push(Arc::clone(&listener.notes));
+            states.push(Arc::clone(&listener.state));
             tasks.push(tokio::spawn(listener.run()));
         }
-        Self { tasks, notes, told }
+        Self { tasks, states, notifications }
     }
 
     /// Number of changes reported so far.
     #[must_use]
     pub fn notification_count(&self) -> usize {
-        self.told.load(Ordering::Relaxed)
+        self.notifications.load(Ordering::Relaxed)
     }
 
     /// Waits until every listener has these values. Reports the listeners that do not have them after `timeout`, and
@@ -121,13 +121,13 @@ impl Listeners {
         let started = Instant::now();
         while started.elapsed() < timeout
             && self
-                .notes
+                .states
                 .iter()
                 .any(|notes| first_stale_register(notes, last).is_some())
         {
             sleep(POLL_INTERVAL).await;
         }
-        for (number, notes) in self.notes.iter().enumerate() {
+        for (number, notes) in self.states.iter().enumerate() {
             if let Some((key, has)) = first_stale_register(notes, last) {
                 report.add_violation(format!(
                     "listener {number} was not notified of the last value of register {key} within {} s: it has \
@@ -136,7 +136,7 @@ impl Listeners {
                 ));
             }
             let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
-            notes.wrong.iter().for_each(|wrong| report.add_violation(wrong));
+            notes.errors.iter().for_each(|wrong| report.add_violation(wrong));
         }
         report.add_measurement("change notifications to listeners", self.notification_count());
         report.add_measurement(
@@ -153,8 +153,8 @@ fn first_stale_register(
 ) -> Option<(u32, Option<u32>)> {
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
     last.iter()
-        .find(|(key, value)| notes.has.get(key) != Some(value))
-        .map(|(key, _)| (*key, notes.has.get(key).copied()))
+        .find(|(key, value)| notes.values.get(key) != Some(value))
+        .map(|(key, _)| (*key, notes.values.get(key).copied()))
 }
 
 impl Drop for Listeners {
@@ -167,11 +167,11 @@ impl Listener {
     async fn run(mut self) {
         loop {
             let node = self
-                .bound
-                .unwrap_or_else(|| self.dice.next_below(self.clients.len()));
+                .pinned_node
+                .unwrap_or_else(|| self.rng.next_below(self.clients.len()));
             if self.poll(node).await {
                 sleep(Duration::from_millis(
-                    self.dice.next_in_range(POLL_DELAY_MS.0, POLL_DELAY_MS.1),
+                    self.rng.next_in_range(POLL_DELAY_MS.0, POLL_DELAY_MS.1),
                 ))
                 .await;
             } else {
@@ -183,15 +183,15 @@ impl Listener {
     /// Sends one poll, and reads each register listed in the response. Returns false if the poll failed.
     async fn poll(&mut self, node: usize) -> bool {
         let has: Vec<(String, Option<String>)> = {
-            let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-            let value = |key| notes.has.get(&key).copied().filter(|value| *value != ABSENT);
+            let notes = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+            let value = |key| notes.values.get(&key).copied().filter(|value| *value != ABSENT);
             (0..self.registers.used_count())
-                .map(|key| (data_id(key), value(key).map(content)))
+                .map(|key| (data_id(key), value(key).map(encode_value)))
                 .collect()
         };
         let polled = self.history.now();
         let has = has.iter().map(|(id, content)| (id.as_str(), content.as_deref()));
-        let reported = match self.clients[node].poll(has, POLL_HOLD_TIME).await {
+        let reported = match self.clients[node].long_poll(has, POLL_HOLD_TIME).await {
             Outcome::Done(reported) => reported,
             Outcome::Refused(_) | Outcome::Unknown(_) => return false,
         };
@@ -211,18 +211,18 @@ impl Listener {
             return;
         };
         let returned = self.history.now();
-        let found = found.map_or(ABSENT, |found| value(&found).unwrap_or(u32::MAX));
+        let found = found.map_or(ABSENT, |found| decode_value(&found).unwrap_or(u32::MAX));
         let on_one_connection = self.clients[node].connection_count() == connections;
         let had = self
-            .notes
+            .state
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .has
+            .values
             .insert(key, found);
         if !on_one_connection {
             return;
         }
-        self.told.fetch_add(1, Ordering::Relaxed);
+        self.notifications.fetch_add(1, Ordering::Relaxed);
         // Values are unique, so reading the same value again is an error. An absent register may have been created and
         // deleted again in between.
         if had == Some(found) && found != ABSENT {
@@ -243,7 +243,7 @@ impl Listener {
     }
 
     fn record_error(&self, what: String) {
-        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        notes.wrong.push(format!("listener {} {what}", self.number));
+        let mut notes = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        notes.errors.push(format!("listener {} {what}", self.number));
     }
 }

@@ -42,7 +42,7 @@ pub struct FaultTargets<'a> {
     /// History in which faults are recorded.
     pub history: &'a History,
     /// Maximum time from SIGTERM until a node exits, including the leadership transfer.
-    pub terminates: Duration,
+    pub shutdown_timeout: Duration,
 }
 
 /// The action that heals a fault.
@@ -50,11 +50,11 @@ pub struct FaultTargets<'a> {
 enum HealAction {
     Start(Vec<usize>),
     /// The node was sent SIGTERM while it had this PID. That process must exit, and then the node is restarted.
-    StartAfterEnd(usize, Option<u32>),
+    StartAfterExit(usize, Option<u32>),
     Resume(usize),
     Heal(Vec<(usize, usize)>),
     PowerOn(Vec<usize>),
-    MakeRoom(Vec<usize>),
+    FreeSpace(Vec<usize>),
 }
 
 impl HealAction {
@@ -65,10 +65,10 @@ impl HealAction {
             Self::Start(places) | Self::PowerOn(places) => {
                 places.iter().map(|place| Outage::Dead(*place)).collect()
             }
-            Self::StartAfterEnd(place, _) => vec![Outage::Dead(*place)],
+            Self::StartAfterExit(place, _) => vec![Outage::Dead(*place)],
             Self::Resume(place) => vec![Outage::Paused(*place)],
             Self::Heal(links) => links.iter().map(|(from, to)| Outage::Cut(*from, *to)).collect(),
-            Self::MakeRoom(_) => Vec::new(),
+            Self::FreeSpace(_) => Vec::new(),
         }
     }
 }
@@ -86,12 +86,12 @@ struct ActiveFault {
 /// Injects faults chosen by a seed.
 #[derive(Debug)]
 pub struct Nemesis {
-    dice: SeededRng,
+    rng: SeededRng,
     groups: BTreeSet<FaultGroup>,
-    passes: FaultSchedule,
+    schedule: FaultSchedule,
     active: Vec<ActiveFault>,
     /// Number of faults of each group so far.
-    done: BTreeMap<FaultGroup, usize>,
+    fault_counts: BTreeMap<FaultGroup, usize>,
 }
 
 impl Nemesis {
@@ -100,11 +100,11 @@ impl Nemesis {
     pub fn new(seed: u64, groups: &[FaultGroup], nodes: usize) -> Self {
         let groups: BTreeSet<FaultGroup> = groups.iter().copied().collect();
         Self {
-            dice: SeededRng::new(seed),
-            passes: FaultSchedule::new(&groups, nodes),
+            rng: SeededRng::new(seed),
+            schedule: FaultSchedule::new(&groups, nodes),
             groups,
             active: Vec::new(),
-            done: BTreeMap::new(),
+            fault_counts: BTreeMap::new(),
         }
     }
 
@@ -113,7 +113,7 @@ impl Nemesis {
     #[must_use]
     pub fn missing_fault_groups(&self, history: &History) -> Vec<FaultGroup> {
         let happened = |group: &FaultGroup| {
-            self.done.contains_key(group)
+            self.fault_counts.contains_key(group)
                 && (*group != FaultGroup::Disk || history.disk_full_rejections() > 0)
         };
         self.groups
@@ -126,7 +126,7 @@ impl Nemesis {
     /// Number of faults of each group so far.
     #[must_use]
     pub fn fault_counts(&self) -> &BTreeMap<FaultGroup, usize> {
-        &self.done
+        &self.fault_counts
     }
 
     /// Injects faults until `end`. If a requested group has not occurred by then, continues until `latest` at most, so
@@ -147,7 +147,7 @@ impl Nemesis {
                 self.inject_next_fault(ground).await?;
                 next = Instant::now()
                     + Duration::from_millis(
-                        self.dice.next_in_range(FAULT_INTERVAL_MS.0, FAULT_INTERVAL_MS.1),
+                        self.rng.next_in_range(FAULT_INTERVAL_MS.0, FAULT_INTERVAL_MS.1),
                     );
             }
         }
@@ -156,15 +156,15 @@ impl Nemesis {
     }
 
     async fn inject_next_fault(&mut self, ground: &mut FaultTargets<'_>) -> anyhow::Result<()> {
-        let Some((fault, group, name, _)) = self.passes.next_fault(&mut self.dice) else {
+        let Some((fault, group, name, _)) = self.schedule.next_fault(&mut self.rng) else {
             return Ok(());
         };
         let count = ground.cluster.nodes.len();
         let leader = match ground.cluster.leader().await {
             Some(leader) => leader,
-            None => self.dice.next_below(count),
+            None => self.rng.next_below(count),
         };
-        let follower = (leader + 1 + self.dice.next_below(count - 1)) % count;
+        let follower = (leader + 1 + self.rng.next_below(count - 1)) % count;
         let from = ground.history.elapsed_micros();
         let (whom, undo) = match group {
             FaultGroup::Partition => {
@@ -186,7 +186,7 @@ impl Nemesis {
             }
             FaultGroup::Power => {
                 let places = affected_nodes(fault, leader, follower, count);
-                let processes_first = self.dice.chance(50);
+                let processes_first = self.rng.chance(50);
                 ground
                     .disks
                     .cut_power(ground.cluster, &places, processes_first)
@@ -195,9 +195,9 @@ impl Nemesis {
             }
             FaultGroup::Disk => {
                 let places = affected_nodes(fault, leader, follower, count);
-                let left_bytes = REMAINING_FREE_BYTES[self.dice.next_below(REMAINING_FREE_BYTES.len())];
+                let left_bytes = REMAINING_FREE_BYTES[self.rng.next_below(REMAINING_FREE_BYTES.len())];
                 ground.disks.fill(&places, left_bytes)?;
-                (places[0], HealAction::MakeRoom(places))
+                (places[0], HealAction::FreeSpace(places))
             }
         };
         let name = format!("{name} (node {})", whom + 1);
@@ -205,14 +205,14 @@ impl Nemesis {
             "{:>7.2} s  {name}",
             ground.history.elapsed_micros() as f64 / 1e6
         ));
-        *self.done.entry(group).or_insert(0) += 1;
+        *self.fault_counts.entry(group).or_insert(0) += 1;
         let longer = if group == FaultGroup::Disk {
             DISK_FULL_EXTRA_MS
         } else {
             0
         };
         let lasts =
-            Duration::from_millis(longer + self.dice.next_in_range(FAULT_DURATION_MS.0, FAULT_DURATION_MS.1));
+            Duration::from_millis(longer + self.rng.next_in_range(FAULT_DURATION_MS.0, FAULT_DURATION_MS.1));
         self.active.push(ActiveFault {
             name,
             from,
@@ -232,14 +232,14 @@ impl Nemesis {
         for ActiveFault { name, from, undo, .. } in over {
             let broken = undo.outages();
             match undo {
-                HealAction::StartAfterEnd(place, pid) => {
+                HealAction::StartAfterExit(place, pid) => {
                     let node = &mut ground.cluster.nodes[place];
                     // Another fault may have killed the process meanwhile, and the node may have been started again.
                     if node.is_running() && node.pid() == pid {
                         // Another fault may also have paused the process. A paused process cannot exit.
                         node.resume()?;
-                        let ended = node.wait_for_exit(ground.terminates).await?;
-                        let (id, seconds) = (place + 1, ground.terminates.as_secs());
+                        let ended = node.wait_for_exit(ground.shutdown_timeout).await?;
+                        let (id, seconds) = (place + 1, ground.shutdown_timeout.as_secs());
                         anyhow::ensure!(
                             ended.is_some(),
                             "node {id} did not exit within {seconds} s of SIGTERM"
@@ -256,7 +256,7 @@ impl Nemesis {
                     ground.disks.power_on(&places)?;
                     start_nodes(ground, &places)?;
                 }
-                HealAction::MakeRoom(places) => {
+                HealAction::FreeSpace(places) => {
                     ground.disks.free_space(&places)?;
                     // A server may have stopped because its disk was full. An operator would start it again.
                     start_nodes(ground, &places)?;
@@ -291,7 +291,7 @@ fn kill(
     if fault == Fault::Terminate {
         let node = &mut ground.cluster.nodes[leader];
         node.send_sigterm()?;
-        return Ok((leader, HealAction::StartAfterEnd(leader, node.pid())));
+        return Ok((leader, HealAction::StartAfterExit(leader, node.pid())));
     }
     let places = affected_nodes(fault, leader, follower, ground.cluster.nodes.len());
     ground.cluster.kill(&places)?;

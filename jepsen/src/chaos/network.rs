@@ -57,7 +57,7 @@ enum Links {
         /// A sleeping process per node that keeps its namespace alive.
         holders: Vec<Child>,
     },
-    Cutter(PartitionProxy),
+    Proxy(PartitionProxy),
 }
 
 /// If namespaces are requested and allowed, re-executes the command inside one and does not return. Otherwise returns
@@ -109,7 +109,7 @@ impl Network {
                 holders: create_namespaces(specs, directory)?,
             },
             PartitionMethod::Auto | PartitionMethod::Cutter => {
-                Links::Cutter(PartitionProxy::start(specs).await?)
+                Links::Proxy(PartitionProxy::start(specs).await?)
             }
         };
         let founder = specs[0].advertised.clone();
@@ -128,7 +128,7 @@ impl Network {
     pub fn kind(&self) -> &'static str {
         match self.links {
             Links::Namespaces { .. } => "network namespaces",
-            Links::Cutter(_) => "TCP proxy",
+            Links::Proxy(_) => "TCP proxy",
         }
     }
 
@@ -158,7 +158,7 @@ impl Network {
 
     fn set_link_cut(&self, from: usize, to: usize, cut: bool) -> anyhow::Result<()> {
         match &self.links {
-            Links::Cutter(cutter) => cutter.set_link_cut(from, to, cut),
+            Links::Proxy(cutter) => cutter.set_link_cut(from, to, cut),
             Links::Namespaces { holders } => {
                 let target = node_address(to).to_string();
                 let words: &[&str] = if cut {
@@ -184,7 +184,7 @@ impl Network {
 
     /// Registers the process behind each proxy. Not needed with namespaces.
     pub fn set_pids(&self, pids: &[Option<u32>]) {
-        if let Links::Cutter(cutter) = &self.links {
+        if let Links::Proxy(cutter) = &self.links {
             cutter.set_pids(pids);
         }
     }

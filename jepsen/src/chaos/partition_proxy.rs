@@ -31,12 +31,12 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// The proxies of all nodes.
 #[derive(Debug)]
 pub struct PartitionProxy {
-    shared: Arc<Shared>,
+    shared: Arc<ProxyState>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct ProxyState {
     /// Directions that are currently cut.
     cut: watch::Sender<HashSet<(usize, usize)>>,
     /// PID of each node, by index.
@@ -47,7 +47,7 @@ impl PartitionProxy {
     /// Starts a proxy for each node, and makes the node advertise its address.
     pub async fn start(specs: &mut [NodeSpec]) -> anyhow::Result<Self> {
         let (cut, _) = watch::channel(HashSet::new());
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ProxyState {
             cut,
             pids: Mutex::new(vec![None; specs.len()]),
         });
@@ -86,7 +86,7 @@ impl Drop for PartitionProxy {
     }
 }
 
-async fn accept(shared: Arc<Shared>, listener: TcpListener, place: usize, behind: SocketAddr) {
+async fn accept(shared: Arc<ProxyState>, listener: TcpListener, place: usize, behind: SocketAddr) {
     loop {
         match listener.accept().await {
             Ok((stream, dialler)) => {
@@ -105,7 +105,7 @@ async fn accept(shared: Arc<Shared>, listener: TcpListener, place: usize, behind
 
 /// Forwards the data of one connection until either side closes it.
 async fn proxy_connection(
-    shared: Arc<Shared>,
+    shared: Arc<ProxyState>,
     front: TcpStream,
     dialler: SocketAddr,
     to: usize,

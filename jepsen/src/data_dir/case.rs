@@ -8,8 +8,8 @@ use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
-use crate::image::{Content, DataDirImage, is_table};
-use crate::strace::Call;
+use crate::image::{FileContent, DataDirImage, is_table};
+use crate::strace::Syscall;
 
 /// Names of stray files: one left by NFS, and one left by a user.
 const STRAY_FILE_NAMES: [&str; 2] = [".nfs0001", "notes.txt"];
@@ -36,7 +36,7 @@ pub const INJECTED_ERRORS: [Errno; 4] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
     /// The kind of sample data directory.
-    pub shape: SampleKind,
+    pub sample_kind: SampleKind,
     /// The fault to inject.
     pub fault: Fault,
 }
@@ -62,7 +62,7 @@ pub enum Corruption {
     /// The file is empty.
     Empty,
     /// The file is truncated.
-    Cut,
+    Truncated,
     /// One bit is flipped.
     Flipped,
     /// One bit is flipped in an old version in the config history.
@@ -87,7 +87,7 @@ impl Fault {
         match self {
             Self::Damage(Corruption::Missing, _) => "missing",
             Self::Damage(Corruption::Empty, _) => "empty",
-            Self::Damage(Corruption::Cut, _) => "cut",
+            Self::Damage(Corruption::Truncated, _) => "cut",
             Self::Damage(Corruption::Flipped, _) => "flipped",
             Self::Damage(Corruption::History, _) => "history",
             Self::Damage(Corruption::Audit, _) => "audit",
@@ -104,7 +104,7 @@ impl fmt::Display for Case {
             text if text.is_empty() => ".".to_owned(),
             text => text.into_owned(),
         };
-        write!(f, "{}:{}:", self.shape, self.fault.kind())?;
+        write!(f, "{}:{}:", self.sample_kind, self.fault.kind())?;
         match &self.fault {
             Fault::Damage(_, path) | Fault::Unreadable(path) | Fault::Stray(path) => {
                 f.write_str(&shown(path))
@@ -124,14 +124,14 @@ impl Corruption {
         let Some(mut content) = image.files.remove(path) else {
             return;
         };
-        let mut dice = case_rng(&path.to_string_lossy(), seed);
-        let anywhere = content.used.len() * dice.next_below(1 << 16) / (1 << 16);
+        let mut rng = case_rng(&path.to_string_lossy(), seed);
+        let anywhere = content.used.len() * rng.next_below(1 << 16) / (1 << 16);
         let flipped = match self {
             Self::Missing => return,
-            Self::Empty | Self::Cut => {
-                let length = if self == Self::Cut { anywhere.max(1) } else { 0 };
+            Self::Empty | Self::Truncated => {
+                let length = if self == Self::Truncated { anywhere.max(1) } else { 0 };
                 content.used.truncate(length);
-                content = Content::new(content.used);
+                content = FileContent::new(content.used);
                 None
             }
             Self::Flipped => Some(anywhere),
@@ -139,7 +139,7 @@ impl Corruption {
             Self::Audit => middle_occurrence(AUDIT_TEXT, &content).map(|(_, at)| at),
         };
         if let Some(byte) = flipped.and_then(|at| content.used.get_mut(at)) {
-            *byte ^= 1 << dice.next_below(8);
+            *byte ^= 1 << rng.next_below(8);
         }
         image.files.insert(path.to_owned(), content);
     }
@@ -147,7 +147,7 @@ impl Corruption {
 
 /// Returns the number of occurrences of `text` in the file, and the offset of the middle one, whose block contains no
 /// other kind of row.
-fn middle_occurrence(text: &str, content: &Content) -> Option<(usize, usize)> {
+fn middle_occurrence(text: &str, content: &FileContent) -> Option<(usize, usize)> {
     let found: Vec<usize> = memchr::memmem::find_iter(&content.used, text).collect();
     found.get(found.len() / 2).map(|at| (found.len(), *at))
 }
@@ -161,7 +161,7 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
         let possible = [
             (Corruption::Missing, true),
             (Corruption::Empty, content.length > 0),
-            (Corruption::Cut, used > 1),
+            (Corruption::Truncated, used > 1),
             (Corruption::Flipped, used > 0),
         ];
         let possible = possible.into_iter().filter(|(_, is_possible)| *is_possible);
@@ -193,7 +193,7 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
 /// A temporary file has a different name on each start, so strace cannot filter its calls by path. Its syncs are
 /// selected by their position among all syncs, and its rename by the new name. Its other calls are skipped.
 #[must_use]
-pub fn syscall_faults(calls: &[Call], dir: &Path) -> Vec<Fault> {
+pub fn syscall_faults(calls: &[Syscall], dir: &Path) -> Vec<Fault> {
     let is_temporary = |path: &Path| {
         path.file_name()
             .is_some_and(|name| name.to_string_lossy().starts_with(".tmp"))
@@ -243,9 +243,9 @@ pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
     let mut turns: BTreeMap<(SampleKind, &str), usize> = BTreeMap::new();
     let mut ordered = Vec::new();
     for (_, case) in drawn {
-        let turn = turns.entry((case.shape, case.fault.kind())).or_default();
+        let turn = turns.entry((case.sample_kind, case.fault.kind())).or_default();
         *turn += 1;
-        let in_turn = case_rng(&format!("{}{}", case.shape, case.fault.kind()), seed).next_u64();
+        let in_turn = case_rng(&format!("{}{}", case.sample_kind, case.fault.kind()), seed).next_u64();
         ordered.push(((*turn, in_turn), case));
     }
     ordered.sort_by_key(|(position, _)| *position);
@@ -260,14 +260,14 @@ fn case_rng(name: &str, seed: u64) -> SeededRng {
 
 /// Returns true if `name` matches `pattern`, in which `*` matches any string.
 #[must_use]
-pub fn matches(pattern: &str, name: &str) -> bool {
+pub fn matches_glob(pattern: &str, name: &str) -> bool {
     let Some((first, later)) = pattern.split_once('*') else {
         return pattern == name;
     };
     name.strip_prefix(first).is_some_and(|rest| {
         (0..=rest.len())
             .filter_map(|from| rest.get(from..))
-            .any(|end| matches(later, end))
+            .any(|end| matches_glob(later, end))
     })
 }
 
@@ -277,8 +277,8 @@ mod tests {
     use crate::image::tests::image;
 
     fn single_node_cases(faults: Vec<Fault>) -> Vec<Case> {
-        let shape = SampleKind::Lone;
-        faults.into_iter().map(|fault| Case { shape, fault }).collect()
+        let sample_kind = SampleKind::Lone;
+        faults.into_iter().map(|fault| Case { sample_kind, fault }).collect()
     }
 
     #[test]
@@ -345,9 +345,9 @@ mod tests {
 
     #[test]
     fn name_selects_one_case_and_wildcard_several() {
-        assert!(matches("lone:cut:tables/1", "lone:cut:tables/1"));
-        assert!(!matches("lone:cut:tables/1", "lone:cut:tables/12"));
-        assert!(matches("*:cut:*/12", "lone:cut:tables/12"));
-        assert!(!matches("*:empty:*", "lone:cut:tables/12"));
+        assert!(matches_glob("lone:cut:tables/1", "lone:cut:tables/1"));
+        assert!(!matches_glob("lone:cut:tables/1", "lone:cut:tables/12"));
+        assert!(matches_glob("*:cut:*/12", "lone:cut:tables/12"));
+        assert!(!matches_glob("*:empty:*", "lone:cut:tables/12"));
     }
 }

@@ -39,14 +39,14 @@ pub struct Observation {
     /// False if the node never made the system call that should have failed.
     pub fault_happened: bool,
     /// Names in the quarantine directory (`aside/`) at the end.
-    pub aside: Vec<String>,
+    pub quarantined: Vec<String>,
     /// Tables and journals that are neither in place nor in the quarantine directory at the end, or the stray file if
     /// it is no longer in place.
     pub lost: Vec<PathBuf>,
     /// True if the fault corrupted a table that is still in place at the end.
     pub damaged_table_stays: bool,
     /// Output of other nodes that have exited.
-    pub others_ended: Vec<String>,
+    pub exited_peers: Vec<String>,
     /// Result of `rnacos recover inspect` on the corrupt directory.
     pub inspection: Option<Inspection>,
 }
@@ -59,7 +59,7 @@ pub struct StartAttempt {
     /// Whether the process exited.
     pub end: ProcessOutcome,
     /// Output of the server.
-    pub said: String,
+    pub output: String,
 }
 
 /// The data that a node serves. The strings describe the first or last failed request.
@@ -79,9 +79,9 @@ pub enum ServedData {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessOutcome {
     /// The process ran for the entire observation period.
-    Runs,
+    Running,
     /// The process exited on its own with this exit code, or was terminated by a signal.
-    Ended(Option<i32>),
+    Exited(Option<i32>),
     /// The process did not exit after SIGTERM.
     IgnoredSigterm,
 }
@@ -90,9 +90,9 @@ pub enum ProcessOutcome {
 #[derive(Debug, Clone)]
 pub struct Inspection {
     /// True if the command exited before the timeout.
-    pub has_ended: bool,
+    pub has_exited: bool,
     /// Output of the command.
-    pub said: String,
+    pub output: String,
     /// True if a table in use is corrupt.
     pub must_find: bool,
     /// Tables and journals that the command deleted.
@@ -102,14 +102,14 @@ pub struct Inspection {
 impl fmt::Display for StartAttempt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.end, &self.served) {
-            (ProcessOutcome::Ended(Some(code)), _) => write!(f, "exited with code {code}")?,
-            (ProcessOutcome::Ended(None), _) => f.write_str("terminated by a signal")?,
+            (ProcessOutcome::Exited(Some(code)), _) => write!(f, "exited with code {code}")?,
+            (ProcessOutcome::Exited(None), _) => f.write_str("terminated by a signal")?,
             (_, ServedData::Everything) => f.write_str("serves all data")?,
-            (_, ServedData::Configs(why) | ServedData::Nothing(why) | ServedData::Wrong(why)) => {
-                f.write_str(why)?
+            (_, ServedData::Configs(reason) | ServedData::Nothing(reason) | ServedData::Wrong(reason)) => {
+                f.write_str(reason)?
             }
         }
-        write!(f, "; output:{}", log_excerpt(&self.said))
+        write!(f, "; output:{}", log_excerpt(&self.output))
     }
 }
 
@@ -118,14 +118,14 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
     for start in &seen.starts {
         check_start(start)?;
     }
-    if let Some(output) = seen.others_ended.first() {
+    if let Some(output) = seen.exited_peers.first() {
         return Err(format!("another node exited; output:{}", log_excerpt(output)));
     }
     let (Some(first), Some(last)) = (seen.starts.first(), seen.starts.last()) else {
         return Err("the node was not started".to_owned());
     };
     match &case.fault {
-        Fault::Damage(damage, path) if case.shape.is_single_node() => {
+        Fault::Damage(damage, path) if case.sample_kind.is_single_node() => {
             let outcome = check_single_node(*damage, path, seen, last)?;
             seen.inspection.as_ref().map_or(Ok(()), check_inspection)?;
             Ok(outcome)
@@ -135,7 +135,7 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
         Fault::Stray(path) => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             let is_stray = |aside: &str| aside.ends_with(&*name);
-            if seen.lost.contains(path) && !seen.aside.iter().any(|aside| is_stray(aside)) {
+            if seen.lost.contains(path) && !seen.quarantined.iter().any(|aside| is_stray(aside)) {
                 return Err(format!("the stray file was deleted: {first}"));
             }
             check_transient_fault(&name, is_stray, seen, first, last)
@@ -149,21 +149,21 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
 }
 
 fn check_start(start: &StartAttempt) -> Result<(), String> {
-    if let Some(at) = start.said.find("panicked at") {
-        let lines: Vec<&str> = start.said[at..].lines().take(2).collect();
+    if let Some(at) = start.output.find("panicked at") {
+        let lines: Vec<&str> = start.output[at..].lines().take(2).collect();
         return Err(format!("the node {}", lines.join(" ")));
     }
     match (start.end, &start.served) {
         (_, ServedData::Wrong(what)) => Err(format!(
             "incorrect response: {what}; output:{}",
-            log_excerpt(&start.said)
+            log_excerpt(&start.output)
         )),
-        (ProcessOutcome::Ended(None), _) => Err(format!("the node crashed: {start}")),
-        (ProcessOutcome::Ended(Some(0)), _) => {
+        (ProcessOutcome::Exited(None), _) => Err(format!("the node crashed: {start}")),
+        (ProcessOutcome::Exited(Some(0)), _) => {
             Err(format!("the node exited with code 0 instead of running: {start}"))
         }
         (ProcessOutcome::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
-        (ProcessOutcome::Runs, ServedData::Nothing(_)) => {
+        (ProcessOutcome::Running, ServedData::Nothing(_)) => {
             Err(format!("the node neither serves requests nor exits: {start}"))
         }
         _ => Ok(()),
@@ -177,20 +177,20 @@ fn check_transient_fault(
     first: &StartAttempt,
     next: &StartAttempt,
 ) -> Result<&'static str, String> {
-    if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
+    if let Some(name) = seen.quarantined.iter().find(|name| !may_be_aside(name)) {
         return Err(format!(
             "nothing is corrupt, but {name} was quarantined in aside/: {first}"
         ));
     }
-    if next.end != ProcessOutcome::Runs || next.served != ServedData::Everything {
+    if next.end != ProcessOutcome::Running || next.served != ServedData::Everything {
         return Err(format!(
             "the fault was removed, but the next start does not serve all data: {next}"
         ));
     }
     match first.end {
-        ProcessOutcome::Runs if seen.fault_happened => Ok("served despite the fault"),
-        ProcessOutcome::Runs => Ok("the system call was not made"),
-        _ if non_info_lines(&first.said).any(|line| line.contains(cause)) => {
+        ProcessOutcome::Running if seen.fault_happened => Ok("served despite the fault"),
+        ProcessOutcome::Running => Ok("the system call was not made"),
+        _ if non_info_lines(&first.output).any(|line| line.contains(cause)) => {
             Ok("reported the cause, served afterwards")
         }
         _ => Err(format!("the startup error does not mention \"{cause}\": {first}")),
@@ -198,7 +198,7 @@ fn check_transient_fault(
 }
 
 fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str, String> {
-    if last.end != ProcessOutcome::Runs || last.served != ServedData::Everything {
+    if last.end != ProcessOutcome::Running || last.served != ServedData::Everything {
         return Err(format!(
             "the member has not recovered at start {}: {last}",
             seen.starts.len()
@@ -220,11 +220,11 @@ fn check_single_node(
     seen: &Observation,
     last: &StartAttempt,
 ) -> Result<&'static str, String> {
-    let refuses = last.end != ProcessOutcome::Runs;
+    let refuses = last.end != ProcessOutcome::Running;
     // A serving node may compact tables, but a database that it quarantines must be complete.
     let is_moved = |lost: &&PathBuf| {
         let database = lost.iter().next().unwrap_or_default().to_string_lossy();
-        seen.aside
+        seen.quarantined
             .iter()
             .any(|name| name.ends_with(&format!("-{database}")))
             && path.starts_with(&*database)
@@ -246,19 +246,19 @@ fn check_single_node(
                 "all configs are intact, but the node does not serve them: {last}"
             ));
         }
-        if seen.starts.iter().any(|start| start.end == ProcessOutcome::Runs) {
+        if seen.starts.iter().any(|start| start.end == ProcessOutcome::Running) {
             return Err(format!(
                 "the node no longer serves requests after a restart: {last}"
             ));
         }
-        if !reports_corruption(&last.said) {
+        if !reports_corruption(&last.output) {
             return Err(format!(
                 "the node refuses to serve, but does not report the cause: {last}"
             ));
         }
         return Ok("refused to serve and deleted nothing");
     }
-    let is_named = seen.starts.iter().any(|start| reports_corruption(&start.said));
+    let is_named = seen.starts.iter().any(|start| reports_corruption(&start.output));
     match (&last.served, seen.damaged_table_stays) {
         (ServedData::Everything, false) => Ok("served all data"),
         _ if !is_named => Err(format!("the node does not report the corruption: {last}")),
@@ -267,8 +267,8 @@ fn check_single_node(
 }
 
 fn check_inspection(inspection: &Inspection) -> Result<(), String> {
-    let output = &inspection.said;
-    let wrong = if !inspection.has_ended || output.contains("panicked at") {
+    let output = &inspection.output;
+    let wrong = if !inspection.has_exited || output.contains("panicked at") {
         "panics or hangs".to_owned()
     } else if !inspection.lost.is_empty() {
         format!("deleted {:?}", inspection.lost)
@@ -286,7 +286,7 @@ fn check_inspection(inspection: &Inspection) -> Result<(), String> {
 /// Compares a response with the expected one. Returns `None` if they match, and `failed` for an error.
 pub fn compare_response(
     question: &ExpectedResponse,
-    answer: Outcome<Reply>,
+    response: Outcome<Reply>,
     failed: fn(String) -> ServedData,
 ) -> Option<ServedData> {
     let target = &question.target;
@@ -298,7 +298,7 @@ pub fn compare_response(
             reply.body.len()
         )
     };
-    match answer {
+    match response {
         Outcome::Done(reply) if reply == question.reply => None,
         Outcome::Done(reply) if reply.status >= 500 => Some(failed(format!("{target}: {}", shown(&reply)))),
         Outcome::Done(reply) => {
@@ -307,7 +307,7 @@ pub fn compare_response(
                 "{target}: {found} instead of {wanted}"
             )))
         }
-        Outcome::Refused(why) | Outcome::Unknown(why) => Some(failed(format!("{target}: {why}"))),
+        Outcome::Refused(reason) | Outcome::Unknown(reason) => Some(failed(format!("{target}: {reason}"))),
     }
 }
 

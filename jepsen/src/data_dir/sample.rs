@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
-use loadtest::http::encode;
+use loadtest::http::encode_form;
 use loadtest::run::CONFIGS_PATH;
 use tokio::time::{Instant, sleep};
 
@@ -92,7 +92,7 @@ impl ExpectedResponse {
 
 /// The data directories of a stopped cluster. Faults are injected into its last node.
 #[derive(Debug)]
-pub struct Sample {
+pub struct SampleDataDirs {
     /// The other nodes and their data directories.
     pub others: Vec<(NodeSpec, DataDirImage)>,
     /// The node into which faults are injected.
@@ -104,14 +104,14 @@ pub struct Sample {
     pub records: Vec<ExpectedResponse>,
 }
 
-impl Sample {
+impl SampleDataDirs {
     /// Starts these nodes, writes data to them, and stops them.
     pub async fn write(mut specs: Vec<NodeSpec>, shape: SampleKind) -> anyhow::Result<Self> {
         for spec in &mut specs {
             spec.extra = SETTINGS.map(|(name, value)| (name.into(), value.into())).into();
         }
         let spec = specs.last().context("no node")?.clone();
-        let mut cluster = Cluster::form(specs).await?;
+        let mut cluster = Cluster::bootstrap(specs).await?;
         let mut client = Client::new(spec.address(), START_TIMEOUT);
         write_old_data(&mut client).await?;
         wait_for_log_table(&spec.data).await?;
@@ -163,7 +163,7 @@ impl Sample {
     }
 }
 
-impl fmt::Display for Sample {
+impl fmt::Display for SampleDataDirs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |database: &str, is_kind: fn(&Path) -> bool| {
             let paths = self.image.files.keys();
@@ -187,7 +187,7 @@ fn key(number: usize) -> String {
 }
 
 fn config_target(key: &str) -> String {
-    format!("{CONFIGS_PATH}?{}", encode(&[("dataId", key), ("group", GROUP)]))
+    format!("{CONFIGS_PATH}?{}", encode_form(&[("dataId", key), ("group", GROUP)]))
 }
 
 /// Publishes a config. Retries if it is rejected, since a busy machine can cause an election.
@@ -322,7 +322,7 @@ async fn record_history_and_audit_responses(client: &mut Client) -> anyhow::Resu
     for key in (0..=CONFIG_COUNT).map(key) {
         let history = format!(
             "/nacos/v1/cs/history?{}",
-            encode(&[("dataId", &key), ("group", GROUP)])
+            encode_form(&[("dataId", &key), ("group", GROUP)])
         );
         let list = record_response(client, format!("{history}&search=accurate"), 200, &key).await?;
         let page: serde_json::Value = serde_json::from_str(&list.reply.body)?;

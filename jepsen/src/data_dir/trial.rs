@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep};
 
 use super::case::{self, Case, Fault};
 use super::checker::{self, Inspection, Observation, ProcessOutcome, ServedData, StartAttempt};
-use super::sample::{ExpectedResponse, Sample};
+use super::sample::{ExpectedResponse, SampleDataDirs};
 use crate::api::{Client, Outcome, Reply};
-use crate::image::{self, Content, DataDirImage, ignore_not_found, is_table};
+use crate::image::{self, FileContent, DataDirImage, ignore_not_found, is_table};
 use crate::node::{Node, POLL_INTERVAL};
 use crate::strace;
 
@@ -25,8 +25,8 @@ const STARTS_MAX: usize = 3;
 /// Runs cases on one sample, one at a time.
 #[derive(Debug)]
 pub struct CaseRunner {
-    sample: Sample,
-    patience: Duration,
+    sample: SampleDataDirs,
+    timeout: Duration,
     node: Node,
     others: Vec<Node>,
     /// The configs of the sample, and those that were acknowledged during the case.
@@ -37,7 +37,7 @@ pub struct CaseRunner {
 
 impl CaseRunner {
     /// Runs the sample without a fault: the node must serve all data.
-    pub async fn new(sample: Sample, patience: Duration) -> anyhow::Result<Self> {
+    pub async fn new(sample: SampleDataDirs, timeout: Duration) -> anyhow::Result<Self> {
         let mut bench = Self {
             node: Node::new(sample.spec.clone()),
             others: sample
@@ -48,14 +48,14 @@ impl CaseRunner {
             configs: Vec::new(),
             obsolete: Vec::new(),
             sample,
-            patience,
+            timeout,
         };
         bench.set_up_case(&bench.sample.image().clone())?;
         let start = bench
             .start_and_observe(Vec::new(), |start| start.served == ServedData::Everything)
             .await?;
         anyhow::ensure!(start.served == ServedData::Everything, "without a fault: {start}");
-        bench.node.terminate(patience).await?;
+        bench.node.terminate(timeout).await?;
         bench.kill_all_nodes()?;
         bench.obsolete = bench
             .sample
@@ -66,7 +66,7 @@ impl CaseRunner {
 
     /// The sample data directory on which the cases run.
     #[must_use]
-    pub fn sample(&self) -> &Sample {
+    pub fn sample(&self) -> &SampleDataDirs {
         &self.sample
     }
 
@@ -76,7 +76,7 @@ impl CaseRunner {
         self.node.spec.wrapper =
             strace::detached_wrapper(&["-e", "trace=%file,%desc"], &self.strace_log_path());
         self.node.start()?;
-        self.node.wait_until_writable(self.patience * 4).await?;
+        self.node.wait_until_writable(self.timeout * 4).await?;
         self.kill_all_nodes()?;
         let calls = strace::parse(&fs::read_to_string(self.strace_log_path())?);
         let faults = case::syscall_faults(&calls, self.data_dir());
@@ -103,12 +103,12 @@ impl CaseRunner {
         };
         for other in &mut self.others {
             if !other.is_running() {
-                seen.others_ended.push(other.output());
+                seen.exited_peers.push(other.output());
             }
         }
         self.kill_all_nodes()?;
-        seen.aside = image::quarantined_names(self.data_dir())?;
-        if matches!(case.fault, Fault::Damage(..)) && case.shape.is_single_node() {
+        seen.quarantined = image::quarantined_names(self.data_dir())?;
+        if matches!(case.fault, Fault::Damage(..)) && case.sample_kind.is_single_node() {
             seen.lost = self.lost_files(&image)?;
         }
         Ok(seen)
@@ -128,9 +128,9 @@ impl CaseRunner {
         let wrapper = match fault {
             Fault::Unreadable(path) => {
                 let file = File::open(self.data_dir().join(path))?;
-                let rights = file.metadata()?.permissions();
+                let permissions = file.metadata()?.permissions();
                 file.set_permissions(Permissions::from_mode(0o000))?;
-                forbidden = Some((file, rights));
+                forbidden = Some((file, permissions));
                 unprivileged_wrapper().unwrap_or_default()
             }
             Fault::Stray(path) => {
@@ -151,8 +151,8 @@ impl CaseRunner {
         };
         let first = self.start_and_observe(wrapper, serves).await?;
         let first = self.stop(first).await?;
-        if let Some((file, rights)) = forbidden {
-            file.set_permissions(rights)?;
+        if let Some((file, permissions)) = forbidden {
+            file.set_permissions(permissions)?;
         }
         let mut lost = Vec::new();
         if let Fault::Stray(path) = fault
@@ -196,14 +196,14 @@ impl CaseRunner {
             && seen
                 .starts
                 .last()
-                .is_none_or(|start| start.end != ProcessOutcome::Runs)
+                .is_none_or(|start| start.end != ProcessOutcome::Running)
         {
             let is_named = seen
                 .starts
                 .iter()
-                .any(|start| checker::reports_corruption(&start.said));
+                .any(|start| checker::reports_corruption(&start.output));
             let is_settled = |start: &StartAttempt| {
-                let is_told = is_lone && (is_named || checker::reports_corruption(&start.said));
+                let is_told = is_lone && (is_named || checker::reports_corruption(&start.output));
                 match start.served {
                     ServedData::Everything => is_told || !is_in_use(),
                     ServedData::Configs(_) => is_told,
@@ -218,7 +218,7 @@ impl CaseRunner {
             |start: &StartAttempt| matches!(start.served, ServedData::Configs(_) | ServedData::Everything);
         if let Some(last) = seen
             .starts
-            .pop_if(|last| is_lone && last.end == ProcessOutcome::Runs && serves(last))
+            .pop_if(|last| is_lone && last.end == ProcessOutcome::Running && serves(last))
         {
             let served = last.served.clone();
             seen.starts.push(self.stop(last).await?);
@@ -249,15 +249,15 @@ impl CaseRunner {
         };
         ignore_not_found(fs::remove_file(&program.output))?;
         let mut child = program.start()?;
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         while child.exit_status()?.is_none() && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
-        let has_ended = child.exit_status()?.is_some();
+        let has_exited = child.exit_status()?.is_some();
         child.kill()?;
         Ok(Inspection {
-            has_ended,
-            said: child.output(),
+            has_exited,
+            output: child.output(),
             must_find: is_table(path) && !self.obsolete.iter().any(|old| old == path),
             lost: self.lost_files(image)?,
         })
@@ -272,19 +272,19 @@ impl CaseRunner {
     ) -> anyhow::Result<StartAttempt> {
         self.node.spec.wrapper = wrapper;
         self.node.start()?;
-        let deadline = Instant::now() + self.patience;
-        let mut client = self.node.client(self.patience);
+        let deadline = Instant::now() + self.timeout;
+        let mut client = self.node.client(self.timeout);
         let mut pause = POLL_INTERVAL;
         loop {
             let served = self.probe(&mut client).await;
             let start = StartAttempt {
-                end: self.node.exit_status()?.map_or(ProcessOutcome::Runs, |status| {
-                    ProcessOutcome::Ended(status.code())
+                end: self.node.exit_status()?.map_or(ProcessOutcome::Running, |status| {
+                    ProcessOutcome::Exited(status.code())
                 }),
-                said: self.node.output(),
+                output: self.node.output(),
                 served,
             };
-            let is_over = start.end != ProcessOutcome::Runs || matches!(start.served, ServedData::Wrong(_));
+            let is_over = start.end != ProcessOutcome::Running || matches!(start.served, ServedData::Wrong(_));
             if is_over || is_enough(&start) || Instant::now() > deadline {
                 return Ok(start);
             }
@@ -336,14 +336,14 @@ impl CaseRunner {
     /// Stops the node with SIGTERM if it still runs.
     async fn stop(&mut self, mut start: StartAttempt) -> anyhow::Result<StartAttempt> {
         self.node.send_sigterm()?;
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         while self.node.is_running() && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
         if self.node.is_running() {
             start.end = ProcessOutcome::IgnoredSigterm;
         }
-        start.said = self.node.output();
+        start.output = self.node.output();
         self.node.kill()?;
         Ok(start)
     }
@@ -382,7 +382,7 @@ impl CaseRunner {
     }
 }
 
-fn matches_content(bytes: Vec<u8>, content: &Content) -> bool {
+fn matches_content(bytes: Vec<u8>, content: &FileContent) -> bool {
     bytes.len() as u64 == content.length && bytes.starts_with(&content.used)
 }
 

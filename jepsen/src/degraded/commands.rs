@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use futures_util::future::{join_all, try_join_all};
 use loadtest::run::CONFIGS_PATH;
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
 use super::ledger::{Item, to_write_outcome};
 use super::session::Session;
@@ -36,7 +36,7 @@ enum CommandKind {
 /// A CLI command to test against one node.
 #[derive(Clone, Copy, Debug)]
 struct Case {
-    verb: CommandKind,
+    command: CommandKind,
     node: usize,
 }
 
@@ -45,33 +45,33 @@ impl Case {
         use CommandKind::{Import, Promote, Push, Put, PutBack, Remove, Rollback, TakeOut};
         [Put, Push, Promote, Rollback, Import, Remove, TakeOut, PutBack]
             .into_iter()
-            .map(move |verb| Case { verb, node })
+            .map(move |command| Case { command, node })
     }
 
     fn name(self) -> String {
-        format!("{:?}-{}-item", self.verb, self.node).to_lowercase()
+        format!("{:?}-{}-item", self.command, self.node).to_lowercase()
     }
 
     fn address(self) -> String {
-        format!("198.51.100.{}", 100 + self.node * 10 + self.verb as usize)
+        format!("198.51.100.{}", 100 + self.node * 10 + self.command as usize)
     }
 
     /// Sets the item to its original value from before the condition, or to the changed value.
-    async fn set(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
-        let content = match self.verb {
-            CommandKind::TakeOut => return self.enable(trial, admin, !is_original).await,
-            CommandKind::PutBack => return self.enable(trial, admin, is_original).await,
+    async fn set_item(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
+        let content = match self.command {
+            CommandKind::TakeOut => return self.set_instance_enabled(trial, admin, !is_original).await,
+            CommandKind::PutBack => return self.set_instance_enabled(trial, admin, is_original).await,
             _ if !is_original => Some(NEW_CONTENT),
             verb => (verb != CommandKind::Remove).then_some(OLD_CONTENT),
         };
         trial.ledger.write(admin, &self.name(), content).await
     }
 
-    async fn enable(self, trial: &Trial, admin: &Session, is_enabled: bool) -> anyhow::Result<()> {
+    async fn set_instance_enabled(self, trial: &Trial, admin: &Session, is_enabled: bool) -> anyhow::Result<()> {
         let address = self.address();
         let output = match is_enabled {
-            true => admin.run(&["machine", "online", &address]).await?,
-            false => admin.run(&["machine", "offline", &address, "--yes"]).await?,
+            true => admin.run_cli(&["machine", "online", &address]).await?,
+            false => admin.run_cli(&["machine", "offline", &address, "--yes"]).await?,
         };
         trial.ledger.record(
             Item::Service(self.name()),
@@ -83,11 +83,11 @@ impl Case {
     /// Sets the item, and writes the input of the command to the directory of its node.
     async fn prepare(self, trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
         let (name, input) = (self.name(), bed.spec(self.node).directory.join(self.name()));
-        if matches!(self.verb, CommandKind::TakeOut | CommandKind::PutBack) {
+        if matches!(self.command, CommandKind::TakeOut | CommandKind::PutBack) {
             admin.register(&name, &self.address(), false).await?;
         }
-        self.set(trial, admin, true).await?;
-        match self.verb {
+        self.set_item(trial, admin, true).await?;
+        match self.command {
             CommandKind::Put => fs::write(input, OLD_CONTENT)?,
             CommandKind::Push => {
                 fs::create_dir_all(input.join(GROUP))?;
@@ -128,29 +128,29 @@ impl Case {
 
     async fn run(self, trial: &Trial, admin: &Session) -> anyhow::Result<()> {
         let name = self.name();
-        let output = match self.verb {
-            CommandKind::TakeOut | CommandKind::PutBack => return self.set(trial, admin, true).await,
-            CommandKind::Put => admin.run(&["config", "put", "-g", GROUP, &name, &name]).await,
-            CommandKind::Push => admin.run(&["config", "push", &name, "--yes"]).await,
+        let output = match self.command {
+            CommandKind::TakeOut | CommandKind::PutBack => return self.set_item(trial, admin, true).await,
+            CommandKind::Put => admin.run_cli(&["config", "put", "-g", GROUP, &name, &name]).await,
+            CommandKind::Push => admin.run_cli(&["config", "push", &name, "--yes"]).await,
             CommandKind::Promote => {
                 admin
-                    .run(&["config", "promote", SOURCE_NAMESPACE, "public", &name, "--yes"])
+                    .run_cli(&["config", "promote", SOURCE_NAMESPACE, "public", &name, "--yes"])
                     .await
             }
             CommandKind::Rollback => {
                 let version = fs::read_to_string(admin.spec.directory.join(&name))?;
                 admin
-                    .run(&["config", "rollback", "-g", GROUP, &name, &version])
+                    .run_cli(&["config", "rollback", "-g", GROUP, &name, &version])
                     .await
             }
             CommandKind::Import => {
                 admin
-                    .run(&["import", "zip", &name, "--policy", "overwrite"])
+                    .run_cli(&["import", "zip", &name, "--policy", "overwrite"])
                     .await
             }
-            CommandKind::Remove => admin.run(&["config", "rm", "-g", GROUP, &name]).await,
+            CommandKind::Remove => admin.run_cli(&["config", "rm", "-g", GROUP, &name]).await,
         };
-        let content = (self.verb != CommandKind::Remove).then_some(OLD_CONTENT);
+        let content = (self.command != CommandKind::Remove).then_some(OLD_CONTENT);
         trial.ledger.record(
             Item::Config(name),
             content,
@@ -161,7 +161,7 @@ impl Case {
 
 pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
     admin
-        .run(&["namespace", "add", SOURCE_NAMESPACE])
+        .run_cli(&["namespace", "add", SOURCE_NAMESPACE])
         .await?
         .require_success()?;
     try_join_all(
@@ -178,7 +178,7 @@ pub(super) async fn write_missed_changes(trial: &Trial, bed: &Testbed, admin: &S
         trial.attempt(
             "change on the majority",
             trial.condition.accepts_writes_between_phases(),
-            move || case.set(trial, admin, false),
+            move || case.set_item(trial, admin, false),
         )
     };
     join_all(bed.nodes().flat_map(Case::all_for_node).map(change)).await;
@@ -198,7 +198,7 @@ pub(super) async fn check_commands(trial: &Trial, bed: &Testbed, target: &Target
 
 /// `config pull` and `backup` work without a leader. They warn if the data may be stale.
 async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
-    let (admin, is_required) = (&target.admin, target.state != State::Starting);
+    let (admin, is_required) = (&target.admin, target.state != ReplicaState::Starting);
     let judge = |content: String, output: String| {
         let (content, values) = (Some(content), trial.ledger.values(&Item::config(CHANGED_CONFIG)));
         let has_warned = output.contains("stale") || output.contains("newer data");
@@ -211,7 +211,7 @@ async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
     };
     let pull = async || {
         let output = admin
-            .run(&["config", "pull", "pulled"])
+            .run_cli(&["config", "pull", "pulled"])
             .await?
             .require_success()?;
         let file = bed
@@ -223,9 +223,9 @@ async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
         Ok((fs::read_to_string(file)?, output))
     };
     let backup = async || {
-        let output = admin.run(&["backup", "manual"]).await?.require_success()?;
+        let output = admin.run_cli(&["backup", "manual"]).await?.require_success()?;
         let content = admin
-            .run(&["backup", "cat", "manual", "-g", GROUP, CHANGED_CONFIG])
+            .run_cli(&["backup", "cat", "manual", "-g", GROUP, CHANGED_CONFIG])
             .await?
             .require_success()?;
         Ok((content.trim().to_owned(), output))

@@ -51,14 +51,14 @@ pub enum Condition {
 
 /// The value of `rnacos_replica_state`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum ReplicaState {
     Current,
     Lagging,
     Isolated,
     Starting,
 }
 
-impl State {
+impl ReplicaState {
     pub(super) fn label(self) -> String {
         format!("{self:?}").to_lowercase()
     }
@@ -125,15 +125,15 @@ impl Condition {
     }
 
     /// The state that a node must reach.
-    pub(super) fn expected_state(self, is_affected: bool) -> State {
+    pub(super) fn expected_state(self, is_affected: bool) -> ReplicaState {
         match self {
-            Self::NoMajority => State::Isolated,
-            Self::TwoDamaged => State::Starting,
-            _ if !is_affected => State::Current,
-            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => State::Lagging,
-            Self::CutOff => State::Isolated,
-            Self::RestartedCutOff => State::Starting,
-            _ => State::Current,
+            Self::NoMajority => ReplicaState::Isolated,
+            Self::TwoDamaged => ReplicaState::Starting,
+            _ if !is_affected => ReplicaState::Current,
+            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => ReplicaState::Lagging,
+            Self::CutOff => ReplicaState::Isolated,
+            Self::RestartedCutOff => ReplicaState::Starting,
+            _ => ReplicaState::Current,
         }
     }
 
@@ -181,7 +181,7 @@ impl Condition {
             }
             _ => {}
         }
-        bed.start_stopped()
+        bed.start_stopped_nodes()
     }
 
     /// Removes the cause of the condition. Only the case of two corrupt members needs additional repair.

@@ -7,7 +7,7 @@ use hickory_proto::rr::{Name, RecordType};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::ledger::{Item, to_write_outcome};
 use super::session::Session;
 use super::testbed::DNS_PORT;
@@ -40,15 +40,15 @@ pub(super) async fn check_dns(trial: &Trial, target: &Target) {
             .is_current(&None);
         let look_up = async || {
             let code = match query(target, service).await {
-                Err(_) if target.state == State::Starting => return Ok(()),
+                Err(_) if target.state == ReplicaState::Starting => return Ok(()),
                 code => code?,
             };
             let is_allowed = match code {
                 ResponseCode::NoError => true,
                 ResponseCode::NXDomain => {
-                    may_be_missing || (service == LATE_SERVICE && target.state == State::Isolated)
+                    may_be_missing || (service == LATE_SERVICE && target.state == ReplicaState::Isolated)
                 }
-                _ => service == LATE_SERVICE && target.state == State::Lagging,
+                _ => service == LATE_SERVICE && target.state == ReplicaState::Lagging,
             };
             anyhow::ensure!(
                 is_allowed,

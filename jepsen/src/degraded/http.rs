@@ -1,9 +1,9 @@
 //! Checks of configs and ephemeral instances over HTTP.
 
-use loadtest::http::encode;
+use loadtest::http::encode_form;
 use loadtest::run::CONFIGS_PATH;
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::ledger::Item;
 use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
@@ -34,9 +34,9 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
 
 /// Performs the writes that the affected node misses.
 pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
-    let mut dice = loadtest::content::SeededRng::new(1);
+    let mut rng = loadtest::content::SeededRng::new(1);
     let large: String = (0..LARGE_BYTES / 8)
-        .map(|_| format!("{:016x}", dice.next_u64()))
+        .map(|_| format!("{:016x}", rng.next_u64()))
         .collect();
     for (key, content) in [
         ("large", &*large),
@@ -58,7 +58,7 @@ pub(super) async fn check_http(trial: &Trial, target: &Target) {
     let (node, admin) = (target.node, &target.admin);
     for key in [CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG] {
         match target.state {
-            State::Current => drop(trial.attempt("read", true, || read(trial, target, key)).await),
+            ReplicaState::Current => drop(trial.attempt("read", true, || read(trial, target, key)).await),
             _ => drop(trial.check("read", read(trial, target, key).await)),
         }
     }
@@ -81,13 +81,13 @@ pub(super) async fn check_http(trial: &Trial, target: &Target) {
     tokio::join!(
         write(format!("publish-{node}"), Some(NEW_CONTENT)),
         write(format!("delete-{node}"), None),
-        trial.attempt("ephemeral instance", target.state != State::Starting, register),
+        trial.attempt("ephemeral instance", target.state != ReplicaState::Starting, register),
     );
 }
 
 fn check_stale_node_rejects_write(target: &Target, is_written: bool) -> anyhow::Result<()> {
     anyhow::ensure!(
-        !is_written || target.state == State::Current,
+        !is_written || target.state == ReplicaState::Current,
         "the write was acknowledged by a node in state {}",
         target.state.label()
     );
@@ -96,21 +96,21 @@ fn check_stale_node_rejects_write(target: &Target, is_written: bool) -> anyhow::
 
 /// Reads a config, and checks that the response is valid for the state of the node.
 async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
-    let (answer, values) = (
+    let (response, values) = (
         target.admin.read(key).await,
         trial.ledger.values(&Item::config(key)),
     );
-    let is_allowed = match (target.state, &answer) {
-        (State::Current, Ok(value)) => values.is_current(value),
-        (State::Isolated, Ok(value)) | (State::Starting, Ok(value @ Some(_))) => {
+    let is_allowed = match (target.state, &response) {
+        (ReplicaState::Current, Ok(value)) => values.is_current(value),
+        (ReplicaState::Isolated, Ok(value)) | (ReplicaState::Starting, Ok(value @ Some(_))) => {
             values.is_current_or_stale(value)
         }
-        (State::Lagging | State::Starting, Err(_)) => true,
-        (State::Lagging | State::Starting, Ok(_)) | (State::Current | State::Isolated, Err(_)) => false,
+        (ReplicaState::Lagging | ReplicaState::Starting, Err(_)) => true,
+        (ReplicaState::Lagging | ReplicaState::Starting, Ok(_)) | (ReplicaState::Current | ReplicaState::Isolated, Err(_)) => false,
     };
     anyhow::ensure!(
         is_allowed,
-        "node {} (state: {}) returned {answer:?} for {key}",
+        "node {} (state: {}) returned {response:?} for {key}",
         target.node + 1,
         target.state.label()
     );
@@ -124,23 +124,23 @@ async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
         format!("{FORM_CONTENT_TYPE}Long-Pulling-Timeout: 1000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n");
     let (path, form) = (
         format!("{CONFIGS_PATH}/listener"),
-        encode(&[("Listening-Configs", &listening)]),
+        encode_form(&[("Listening-Configs", &listening)]),
     );
-    let answer = target.admin.send("POST", &path, &headers, &form).await;
+    let response = target.admin.send("POST", &path, &headers, &form).await;
     let is_old_current = trial
         .ledger
         .values(&Item::config(CHANGED_CONFIG))
         .is_current(&Some(OLD_CONTENT.to_owned()));
-    let is_allowed = match (&answer, target.state) {
-        (Outcome::Done(Reply { status: 200, body }), State::Current) => {
+    let is_allowed = match (&response, target.state) {
+        (Outcome::Done(Reply { status: 200, body }), ReplicaState::Current) => {
             body.contains(CHANGED_CONFIG) || is_old_current
         }
-        (Outcome::Done(Reply { status: 200, .. }), state) => state != State::Lagging,
-        (_, state) => matches!(state, State::Lagging | State::Starting),
+        (Outcome::Done(Reply { status: 200, .. }), state) => state != ReplicaState::Lagging,
+        (_, state) => matches!(state, ReplicaState::Lagging | ReplicaState::Starting),
     };
     anyhow::ensure!(
         is_allowed,
-        "node {} (state: {}) returned {answer:?}",
+        "node {} (state: {}) returned {response:?}",
         target.node + 1,
         target.state.label()
     );

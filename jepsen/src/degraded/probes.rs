@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::Condition;
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::testbed::Testbed;
 use super::trial::{Target, Trial};
 use crate::api::Client;
 use crate::node::NodeSpec;
 
-pub(super) async fn check_state(spec: &NodeSpec, state: State) -> anyhow::Result<()> {
+pub(super) async fn check_state(spec: &NodeSpec, state: ReplicaState) -> anyhow::Result<()> {
     let name = format!("rnacos_replica_state{{state=\"{}\"}}", state.label());
     let value = Client::new(spec.address(), Duration::from_secs(5))
         .metric(&name)
@@ -20,11 +20,11 @@ pub(super) async fn check_state(spec: &NodeSpec, state: State) -> anyhow::Result
 
 pub(super) async fn check_probes(trial: &Trial, target: &Target) {
     let admin = &target.admin;
-    let is_ready = matches!(target.state, State::Current | State::Isolated);
-    let is_healthy = target.state == State::Current && trial.condition != Condition::AllLow;
+    let is_ready = matches!(target.state, ReplicaState::Current | ReplicaState::Isolated);
+    let is_healthy = target.state == ReplicaState::Current && trial.condition != Condition::AllLow;
     let route = async |path| admin.request_ok("GET", path, &[("probe", "pod")]).await;
-    let command = async |arguments| admin.run(arguments).await?.require_success();
-    let answers = [
+    let command = async |arguments| admin.run_cli(arguments).await?.require_success();
+    let responses = [
         ("liveness", true, route("/nacos/v2/console/health/liveness").await),
         (
             "readiness v1",
@@ -44,11 +44,11 @@ pub(super) async fn check_probes(trial: &Trial, target: &Target) {
         ("/health", is_healthy, route("/health").await),
         ("rnacos health", is_healthy, command(&["health"][..]).await),
     ];
-    for (probe, must_pass, answer) in answers {
-        let verdict = match answer.is_ok() == must_pass {
+    for (probe, must_pass, response) in responses {
+        let verdict = match response.is_ok() == must_pass {
             true => Ok(()),
             false => Err(anyhow::anyhow!(
-                "node {} (state: {}) returned {answer:?}",
+                "node {} (state: {}) returned {response:?}",
                 target.node + 1,
                 target.state.label()
             )),

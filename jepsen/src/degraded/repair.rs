@@ -13,10 +13,10 @@ use super::testbed::Testbed;
 const CONTENT_MARKER: &str = "DAMAGE-HERE";
 
 pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
-    let mut dice = SeededRng::new(1);
+    let mut rng = SeededRng::new(1);
     let mut random = |words| {
         (0..words)
-            .map(|_| format!("{:016x}", dice.next_u64()))
+            .map(|_| format!("{:016x}", rng.next_u64()))
             .collect::<String>()
     };
     let marker = ("marker".to_owned(), format!("{CONTENT_MARKER}{}", random(250)));
@@ -81,7 +81,7 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
         fs::rename(bed.data_dir(node), bed.data_dir(node).with_extension("damaged"))?;
         bed.cluster.nodes[node].spec.join = Some(address.clone());
     }
-    bed.start_stopped()
+    bed.start_stopped_nodes()
 }
 
 /// Parses "the log PATH reaches entry INDEX of term TERM". Returns the term and the index, and the path.

@@ -39,13 +39,13 @@ pub(super) struct Revocation {
 }
 
 impl Revocation {
-    pub(super) async fn prepare(admin: &Session, dice: &mut SeededRng) -> anyhow::Result<Revocation> {
+    pub(super) async fn prepare(admin: &Session, rng: &mut SeededRng) -> anyhow::Result<Revocation> {
         for (path, parameters) in GRANTS {
             admin.request_ok("POST", path, parameters).await?;
         }
-        let created = admin.json("POST", TOKENS_PATH, &TOKEN).await?;
+        let created = admin.request_json("POST", TOKENS_PATH, &TOKEN).await?;
         let revocation = Revocation {
-            grant: dice.next_below(GRANTS.len()),
+            grant: rng.next_below(GRANTS.len()),
             login_token: Session::login(&admin.spec, USER).await?.token,
             api_token: created["data"]["token"]
                 .as_str()

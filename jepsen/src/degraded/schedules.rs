@@ -23,17 +23,17 @@ const AUDITED_CONFIG: &str = "audited";
 const VERSIONS: usize = 3;
 
 #[derive(Debug)]
-pub(super) struct Schedules {
+pub(super) struct ScheduledJobs {
     foreign_backups: Vec<OsString>,
 }
 
-impl Schedules {
+impl ScheduledJobs {
     pub(super) async fn prepare(
         template: &Template,
         bed: &Testbed,
         admin: &Session,
-    ) -> anyhow::Result<Schedules> {
-        let schedules = Schedules {
+    ) -> anyhow::Result<ScheduledJobs> {
+        let schedules = ScheduledJobs {
             foreign_backups: list_backups(&template.foreign_backups)?,
         };
         retry(AVAILABILITY_TIMEOUT, || schedules.verify_backups(bed)).await?;
@@ -58,7 +58,7 @@ impl Schedules {
             )?;
             let change = json!({"groupName": GROUP, "dataId": key, "content": NEW_CONTENT, "md5": md5_hex(OLD_CONTENT)});
             let body = json!({"changes": [change], "atMs": at_ms}).to_string();
-            let answer = admin
+            let response = admin
                 .send(
                     "POST",
                     "/nacos/v3/console/rnacos/proposals",
@@ -67,8 +67,8 @@ impl Schedules {
                 )
                 .await;
             anyhow::ensure!(
-                matches!(answer, Outcome::Done(Reply { status: 200, .. })),
-                "failed to schedule a release: {answer:?}"
+                matches!(response, Outcome::Done(Reply { status: 200, .. })),
+                "failed to schedule a release: {response:?}"
             );
         }
         Ok(schedules)
@@ -89,7 +89,7 @@ impl Schedules {
             );
         }
         let audit = admin
-            .json(
+            .request_json(
                 "GET",
                 "/nacos/v3/console/rnacos/audit",
                 &[("target", AUDITED_CONFIG)],

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use futures_util::future::{join_all, try_join_all};
 use serde_json::{Value, json};
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
 use super::ledger::{Item, to_write_outcome};
 use super::session::{ADMIN, PASSWORD, Session, retry};
@@ -14,7 +14,7 @@ use super::testbed::Testbed;
 use super::trial::{AVAILABILITY_TIMEOUT, Target, Trial};
 use super::{Plan, revocation};
 use crate::api::GROUP;
-use crate::sdk::{SDKS, Sdk};
+use crate::sdk::{SDKS, SdkProcess};
 
 /// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
@@ -25,7 +25,7 @@ const REVOKED_USER_CLIENT: &str = "revoked";
 
 #[derive(Debug)]
 pub(super) struct Applications {
-    sdks: Vec<Sdk>,
+    sdks: Vec<SdkProcess>,
     nodes: usize,
 }
 
@@ -39,7 +39,7 @@ impl Applications {
         let names = SDKS
             .into_iter()
             .filter(|name| plan.with.iter().any(|wanted| wanted == name));
-        let sdks = names.map(|name| Sdk::start(name, &plan.sdks, &bed.directory.join(name)));
+        let sdks = names.map(|name| SdkProcess::start(name, &plan.sdks, &bed.directory.join(name)));
         let applications = Applications {
             sdks: sdks.collect::<anyhow::Result<_>>()?,
             nodes: bed.nodes().len(),
@@ -47,7 +47,7 @@ impl Applications {
         let addresses = bed.cluster.addresses();
         let start = async |sdk| {
             listen(sdk, ALL_NODES_CLIENT, &addresses).await?;
-            Sdk::connect(
+            SdkProcess::connect(
                 sdk,
                 REVOKED_USER_CLIENT,
                 &addresses[bed.affected..=bed.affected],
@@ -74,7 +74,7 @@ impl Applications {
     }
 
     pub(super) async fn write_as_revoked_user(&self, trial: &Trial) {
-        let attempt = async |sdk: &Sdk| {
+        let attempt = async |sdk: &SdkProcess| {
             let key = format!("revoked-{}", sdk.name);
             revocation::check_forbidden_write(
                 trial,
@@ -98,7 +98,7 @@ impl Applications {
 
     /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
     pub(super) async fn check_failover(&self, trial: &Trial, targets: &[Target]) {
-        if targets.iter().any(|target| target.state == State::Lagging) {
+        if targets.iter().any(|target| target.state == ReplicaState::Lagging) {
             for sdk in &self.sdks {
                 trial
                     .attempt("moving away from a lagging node", true, async || {
@@ -154,7 +154,7 @@ impl Applications {
     }
 }
 
-async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
+async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) {
     let (node, client) = (target.node, &config_client(target.node));
     // A node with a wrong clock may reject the token of a client.
     let is_served = trial.condition.clock_offset_seconds() == 0;
@@ -169,7 +169,7 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
                 .map(str::to_owned))
         };
         let values = trial.ledger.values(&Item::config(key));
-        let is_current = is_served && target.state == State::Current;
+        let is_current = is_served && target.state == ReplicaState::Current;
         if let Some(found) = trial.attempt("read with an SDK", is_current, get).await {
             // After an error, SDKs return the value from their local cache.
             let verdict =
@@ -212,7 +212,7 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
         change("delete", None),
         trial.attempt(
             "instances of an SDK",
-            is_served && target.state != State::Starting,
+            is_served && target.state != ReplicaState::Starting,
             keep_instances
         ),
     );
@@ -220,7 +220,7 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
 
 /// Checks that the last notification of a listener has the current content. SDKs differ in whether they send an initial
 /// notification.
-fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
+fn check_notified(trial: &Trial, sdk: &SdkProcess, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
     let content = last.map_or_else(|| Some(OLD_CONTENT.to_owned()), |event| event.content);
     anyhow::ensure!(
@@ -234,7 +234,7 @@ fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> 
     Ok(())
 }
 
-async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
+async fn listen(sdk: &SdkProcess, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
     sdk.connect(client, servers, credentials(ADMIN)).await?;
     let get = json!({"op": "get", "dataId": CHANGED_CONFIG, "group": GROUP});
     retry(AVAILABILITY_TIMEOUT, || sdk.call(client, get.clone())).await?;
@@ -243,7 +243,7 @@ async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Resu
 }
 
 /// Registers an instance through one node, and subscribes to the service on that node.
-async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
+async fn register_and_subscribe(sdk: &SdkProcess, node: usize, server: SocketAddr) -> anyhow::Result<()> {
     let (client, mut options) = (naming_client(node), credentials(ADMIN));
     options["domain"] = "naming".into();
     sdk.connect(&client, &[server], options).await?;
@@ -252,7 +252,7 @@ async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> a
     sdk.call(&client, subscribe).await.map(drop)
 }
 
-async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
+async fn register(sdk: &SdkProcess, node: usize, service: &str) -> anyhow::Result<()> {
     let instance = json!({
         "ip": address(sdk, node), "port": 80, "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
         "cluster": "DEFAULT", "metadata": {},
@@ -262,7 +262,7 @@ async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
 }
 
 /// Publishes a config, or deletes it for `None`.
-async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> anyhow::Result<()> {
+async fn write(sdk: &SdkProcess, client: &str, key: &str, content: Option<&str>) -> anyhow::Result<()> {
     let command = match content {
         Some(content) => json!({"op": "publish", "dataId": key, "group": GROUP, "content": content}),
         None => json!({"op": "remove", "dataId": key, "group": GROUP}),
@@ -270,8 +270,8 @@ async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> any
     expect_success(sdk.call(client, command).await?)
 }
 
-fn expect_success(answer: Value) -> anyhow::Result<()> {
-    anyhow::ensure!(answer == true, "the SDK returned {answer}");
+fn expect_success(response: Value) -> anyhow::Result<()> {
+    anyhow::ensure!(response == true, "the SDK returned {response}");
     Ok(())
 }
 
@@ -287,11 +287,11 @@ fn naming_client(node: usize) -> String {
     format!("naming-{}", node + 1)
 }
 
-fn key(sdk: &Sdk, verb: &str, node: usize) -> String {
+fn key(sdk: &SdkProcess, verb: &str, node: usize) -> String {
     format!("{verb}-{}-{node}", sdk.name)
 }
 
-fn address(sdk: &Sdk, node: usize) -> String {
+fn address(sdk: &SdkProcess, node: usize) -> String {
     let position = SDKS.iter().position(|name| *name == sdk.name).unwrap_or_default();
     format!("198.51.100.{}", 1 + position * 10 + node)
 }

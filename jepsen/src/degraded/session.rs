@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::http::encode;
+use loadtest::http::encode_form;
 use loadtest::process::Program;
 use loadtest::run::CONFIGS_PATH;
 use serde_json::Value;
@@ -40,8 +40,8 @@ impl Session {
     pub(super) async fn login(spec: &NodeSpec, user: &str) -> anyhow::Result<Session> {
         let mut session = Session::anonymous(spec);
         let login = [("username", user), ("password", PASSWORD)];
-        let answer = session.json("POST", "/nacos/v1/auth/login", &login).await?;
-        session.token = answer["accessToken"]
+        let response = session.request_json("POST", "/nacos/v1/auth/login", &login).await?;
+        session.token = response["accessToken"]
             .as_str()
             .context("the login response contains no token")?
             .to_owned();
@@ -64,11 +64,11 @@ impl Session {
     pub(super) async fn call(&self, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome<Reply> {
         match method {
             "POST" => {
-                self.send(method, path, FORM_CONTENT_TYPE, &encode(parameters))
+                self.send(method, path, FORM_CONTENT_TYPE, &encode_form(parameters))
                     .await
             }
             _ => {
-                self.send(method, &format!("{path}?{}", encode(parameters)), "", "")
+                self.send(method, &format!("{path}?{}", encode_form(parameters)), "", "")
                     .await
             }
         }
@@ -87,7 +87,7 @@ impl Session {
         }
     }
 
-    pub(super) async fn json(
+    pub(super) async fn request_json(
         &self,
         method: &str,
         path: &str,
@@ -127,7 +127,7 @@ impl Session {
     /// The history of a config.
     pub(super) async fn history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
         let query = [("search", "accurate"), ("dataId", key), ("group", GROUP)];
-        let page = self.json("GET", "/nacos/v1/cs/history", &query).await?;
+        let page = self.request_json("GET", "/nacos/v1/cs/history", &query).await?;
         page["pageItems"]
             .as_array()
             .cloned()
@@ -150,7 +150,7 @@ impl Session {
     /// The addresses of the enabled instances of a service.
     pub(super) async fn instances(&self, service: &str) -> anyhow::Result<Vec<String>> {
         let list = self
-            .json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
+            .request_json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
             .await?;
         let hosts = list["hosts"]
             .as_array()
@@ -162,7 +162,7 @@ impl Session {
     }
 
     /// Runs an `rnacos` command against this node.
-    pub(super) async fn run(&self, arguments: &[&str]) -> anyhow::Result<Output> {
+    pub(super) async fn run_cli(&self, arguments: &[&str]) -> anyhow::Result<Output> {
         let environment = vec![
             ("RNACOS_URL".to_owned(), format!("http://{}", self.spec.address())),
             ("RNACOS_TOKEN".to_owned(), self.token.clone()),

@@ -45,7 +45,7 @@ impl Template {
         let admin = retry(START_TIMEOUT, || Session::login(&node.spec, ADMIN)).await?;
         repair::publish_marker(&admin).await?;
         admin
-            .run(&["backup", &backup.to_string_lossy()])
+            .run_cli(&["backup", &backup.to_string_lossy()])
             .await?
             .require_success()?;
         retry(START_TIMEOUT, async || {
@@ -88,15 +88,15 @@ impl Testbed {
         directory: &Path,
         plan: &Plan,
         condition: Condition,
-        dice: &mut SeededRng,
+        rng: &mut SeededRng,
     ) -> anyhow::Result<Testbed> {
         let count = condition.node_count();
-        let affected = dice.next_below(count);
-        let leads = condition.affects_leader().unwrap_or_else(|| dice.chance(50));
+        let affected = rng.next_below(count);
+        let leads = condition.affects_leader().unwrap_or_else(|| rng.chance(50));
         let leader = if leads {
             affected
         } else {
-            (affected + 1 + dice.next_below(2)) % count
+            (affected + 1 + rng.next_below(2)) % count
         };
         let mut specs = Cluster::specs(&template.server, count, directory)?;
         let network = Network::create(PartitionMethod::Namespaces, &mut specs, directory).await?;
@@ -143,7 +143,7 @@ impl Testbed {
             .require_success()?;
         // With this file, a restored node waits 15 s for clients of the old cluster.
         fs::remove_file(bed.data_dir(0).join("naming"))?;
-        bed.start_stopped()?;
+        bed.start_stopped_nodes()?;
         bed.wait_until_healthy().await?;
         if count > 1 {
             let transfer = ["cluster", "transfer", &(leader + 1).to_string()];
@@ -198,7 +198,7 @@ impl Testbed {
         status.map(drop).context("timed out waiting for a node to stop")
     }
 
-    pub(super) fn start_stopped(&mut self) -> anyhow::Result<()> {
+    pub(super) fn start_stopped_nodes(&mut self) -> anyhow::Result<()> {
         for node in &mut self.cluster.nodes {
             if node.pid().is_none() {
                 node.start()?;

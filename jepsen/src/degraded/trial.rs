@@ -9,10 +9,10 @@ use futures_util::future::{join_all, try_join_all};
 use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::ledger::Ledger;
 use super::revocation::Revocation;
-use super::schedules::Schedules;
+use super::schedules::ScheduledJobs;
 use super::sdks::Applications;
 use super::session::{ADMIN, Session, retry};
 use super::testbed::{Template, Testbed};
@@ -44,7 +44,7 @@ pub(super) struct Trial {
 #[derive(Debug)]
 pub(super) struct Target {
     pub(super) node: usize,
-    pub(super) state: State,
+    pub(super) state: ReplicaState,
     /// Whether writes must succeed.
     pub(super) is_writable: bool,
     pub(super) admin: Session,
@@ -80,9 +80,9 @@ pub(super) async fn run(
     directory: &Path,
     plan: &Plan,
     condition: Condition,
-    mut dice: SeededRng,
+    mut rng: SeededRng,
 ) -> anyhow::Result<TrialResult> {
-    let mut bed = Testbed::start(template, directory, plan, condition, &mut dice).await?;
+    let mut bed = Testbed::start(template, directory, plan, condition, &mut rng).await?;
     let trial = Trial {
         condition,
         ledger: Ledger::default(),
@@ -95,9 +95,9 @@ pub(super) async fn run(
     http::prepare(&trial, &bed, &admin).await?;
     commands::prepare(&trial, &bed, &admin).await?;
     dns::prepare(&trial, &admin).await?;
-    let revocation = Revocation::prepare(&admin, &mut dice).await?;
+    let revocation = Revocation::prepare(&admin, &mut rng).await?;
     let applications = Box::pin(Applications::start(&trial, &bed, &admin, plan)).await?;
-    let schedules = Schedules::prepare(template, &bed, &admin).await?;
+    let schedules = ScheduledJobs::prepare(template, &bed, &admin).await?;
 
     condition.begin(&mut bed).await?;
     let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
@@ -160,12 +160,12 @@ async fn wait_for_target(trial: &Trial, bed: &Testbed, node: usize, admin: &Sess
         .attempt("the replica state", true, || probes::check_state(spec, state))
         .await;
     let session = trial
-        .attempt("login", state != State::Starting, || Session::login(spec, ADMIN))
+        .attempt("login", state != ReplicaState::Starting, || Session::login(spec, ADMIN))
         .await;
     Target {
         node,
         state,
-        is_writable: state == State::Current && trial.condition.is_writable(),
+        is_writable: state == ReplicaState::Current && trial.condition.is_writable(),
         admin: session.unwrap_or_else(|| Session {
             spec: spec.clone(),
             token: admin.token.clone(),
@@ -188,12 +188,12 @@ async fn verify(
     trial: &Trial,
     bed: &Testbed,
     applications: &Applications,
-    schedules: &Schedules,
+    schedules: &ScheduledJobs,
 ) -> anyhow::Result<()> {
     bed.check_healthy().await?;
     let admins = try_join_all(bed.nodes().map(|node| Session::login(bed.spec(node), ADMIN))).await?;
     for admin in &admins {
-        probes::check_state(&admin.spec, State::Current).await?;
+        probes::check_state(&admin.spec, ReplicaState::Current).await?;
         trial
             .ledger
             .write(

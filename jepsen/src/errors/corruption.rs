@@ -44,7 +44,7 @@ pub(super) async fn corrupt_log(ground: &CaseEnvironment<'_>) -> anyhow::Result<
     let words = wait_for_corruption_report(&mut node).await;
     let words =
         words.with_context(|| format!("after flipping a byte at offset {at} of {}", journal.display()))?;
-    Ok(CaseOutcome::Said(words))
+    Ok(CaseOutcome::Output(words))
 }
 
 fn content(number: usize) -> String {
@@ -99,7 +99,7 @@ fn largest_journal(wal: &Path) -> anyhow::Result<PathBuf> {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "jnl") {
             let used = used_bytes(&fs::read(&path)?);
-            if found.as_ref().is_none_or(|(most, _)| used > *most) {
+            if found.as_ref().is_none_or(|(max, _)| used > *max) {
                 found = Some((used, path));
             }
         }

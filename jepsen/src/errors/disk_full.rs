@@ -33,7 +33,7 @@ pub(super) async fn run(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutc
     let disk = match SmallVolume::mount(ground.directory.join("disk"), DISK_BYTES) {
         Ok(disk) => disk,
         Err(error) => {
-            return Ok(CaseOutcome::NotPossibleHere(format!(
+            return Ok(CaseOutcome::Unsupported(format!(
                 "failed to mount a tmpfs: {error:#}"
             )));
         }
@@ -80,7 +80,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Ca
         read == Outcome::Done(Some("before".to_owned())),
         "the read does not return the earlier write: {read:?}"
     );
-    Ok(CaseOutcome::Said(format!("HTTP {status}: {body}")))
+    Ok(CaseOutcome::Output(format!("HTTP {status}: {body}")))
 }
 
 fn fill(disk: &SmallVolume) -> anyhow::Result<PathBuf> {

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::wire::{
     RawConnection, STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers, encode_message,
-    encode_reset, frame, gzip_bomb,
+    encode_reset, encode_http2_frame, gzip_bomb,
 };
 
 /// All attacks with their descriptions. `logged`: the log must name the address of the attacker.
@@ -53,7 +53,7 @@ pub(super) struct AttackContext {
     pub(super) to: SocketAddr,
     pub(super) until: Instant,
     /// Number of connections that send nothing.
-    pub(super) silent: usize,
+    pub(super) idle_connections: usize,
     /// A config that changes continuously.
     pub(super) busy_key: String,
     pub(super) done: Arc<AtomicU64>,
@@ -74,41 +74,41 @@ impl AttackContext {
     /// Repeats the attack until the round ends. Usually the server closes the connection, which is not an
     /// error.
     pub(super) async fn run_attack(self, name: &'static str, seed: u64) {
-        let mut dice = SeededRng::new(seed);
+        let mut rng = SeededRng::new(seed);
         while self.is_running() {
             let _closed: io::Result<()> = match name {
-                "fuzzed bodies" => self.fuzz(&mut dice).await,
-                "garbage in frames" => self.send_garbage_frames(&mut dice).await,
-                "garbage for HTTP/2" => self.send_garbage(&mut dice).await,
+                "fuzzed bodies" => self.fuzz(&mut rng).await,
+                "garbage in frames" => self.send_garbage_frames(&mut rng).await,
+                "garbage for HTTP/2" => self.send_garbage(&mut rng).await,
                 "stream resets" => self.send_slow_resets().await,
                 "rapid resets" => self.send_rapid_resets().await,
                 "pushes never read" => self.never_read_responses().await,
                 "half-open peers" => self.open_stalled_connections().await,
-                "half requests" => self.partial_requests().await,
-                "silent connections" => self.idle_connections().await,
+                "half requests" => self.send_partial_requests().await,
+                "silent connections" => self.open_idle_connections().await,
                 "too large" => self.send_oversized_messages().await,
                 "gzip bombs" => self.send_gzip_bombs().await,
-                "large instances" => self.register_large_instances(&mut dice).await,
+                "large instances" => self.register_large_instances(&mut rng).await,
                 "large batches" => self.register_large_batches().await,
-                "subscriptions" => self.subscribe(&mut dice).await,
-                "patterns" => self.watch_patterns(&mut dice).await,
-                _ => self.impersonate_peer(&mut dice).await,
+                "subscriptions" => self.subscribe(&mut rng).await,
+                "patterns" => self.watch_patterns(&mut rng).await,
+                _ => self.impersonate_peer(&mut rng).await,
             };
             sleep(RECONNECT_DELAY).await;
         }
     }
 
-    async fn fuzz(&self, dice: &mut SeededRng) -> io::Result<()> {
+    async fn fuzz(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..200 {
-            let body = fuzzed_body(dice);
-            let name = dice.pick(FUZZ_REQUEST_TYPES).copied().unwrap_or_default();
+            let body = fuzzed_body(rng);
+            let name = rng.pick(FUZZ_REQUEST_TYPES).copied().unwrap_or_default();
             raw.send_request(&encode_message(name, &body, false), &[]).await?;
             self.count_attempts(1);
-            if dice.chance(5) {
+            if rng.chance(5) {
                 raw.send(&encode_data(
                     1,
-                    &encode_message(name, &fuzzed_body(dice), false),
+                    &encode_message(name, &fuzzed_body(rng), false),
                     false,
                 ))
                 .await?;
@@ -118,11 +118,11 @@ impl AttackContext {
         Ok(())
     }
 
-    async fn send_garbage_frames(&self, dice: &mut SeededRng) -> io::Result<()> {
+    async fn send_garbage_frames(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..100 {
-            let noise = random_bytes(dice, 200);
-            let body = match dice.next_below(4) {
+            let noise = random_bytes(rng, 200);
+            let body = match rng.next_below(4) {
                 0 => encode_grpc_frame(&noise, false),
                 1 => [&[7, 0, 0, 0, 4][..], &noise].concat(),
                 2 => [&[0, 255, 255, 255, 255][..], &noise].concat(),
@@ -133,24 +133,24 @@ impl AttackContext {
             sleep(Duration::from_millis(5)).await;
         }
         // An invalid frame on the stream ends the connection.
-        raw.send(&encode_data(1, &random_bytes(dice, 100), false)).await
+        raw.send(&encode_data(1, &random_bytes(rng, 100), false)).await
     }
 
-    async fn send_garbage(&self, dice: &mut SeededRng) -> io::Result<()> {
+    async fn send_garbage(&self, rng: &mut SeededRng) -> io::Result<()> {
         for round in 0..20 {
             let bytes = match round % 4 {
-                0 => random_bytes(dice, 400),
-                1 => [&[0x16, 3, 1, 2, 0, 1][..], &random_bytes(dice, 200)].concat(),
+                0 => random_bytes(rng, 400),
+                1 => [&[0x16, 3, 1, 2, 0, 1][..], &random_bytes(rng, 200)].concat(),
                 2 => b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".to_vec(),
                 _ => Vec::new(),
             };
             self.count_attempts(1);
             if bytes.is_empty() {
                 let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
-                let kind = u8::try_from(dice.next_below(12)).unwrap_or_default();
-                let stream = u32::try_from(dice.next_below(4)).unwrap_or_default();
+                let kind = u8::try_from(rng.next_below(12)).unwrap_or_default();
+                let stream = u32::try_from(rng.next_below(4)).unwrap_or_default();
                 let _closed = raw
-                    .send(&frame(kind, 0xff, stream, &random_bytes(dice, 64)))
+                    .send(&encode_http2_frame(kind, 0xff, stream, &random_bytes(rng, 64)))
                     .await;
             } else {
                 let mut raw = RawConnection::open(self.from, self.to, true).await?;
@@ -240,9 +240,9 @@ impl AttackContext {
     }
 
     /// Sends a thousand requests on each of several connections, each without its last bytes.
-    async fn partial_requests(&self) -> io::Result<()> {
+    async fn send_partial_requests(&self) -> io::Result<()> {
         let mut held = Vec::new();
-        let most = encode_grpc_frame(&vec![b'x'; 64 << 10], false);
+        let max = encode_grpc_frame(&vec![b'x'; 64 << 10], false);
         for _ in 0..8 {
             let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
             for _ in 0..900 {
@@ -250,7 +250,7 @@ impl AttackContext {
                 let mut bytes = encode_headers(stream, UNARY_PATH, &[], false);
                 bytes.extend(encode_data(
                     stream,
-                    most.get(..60 << 10).unwrap_or_default(),
+                    max.get(..60 << 10).unwrap_or_default(),
                     false,
                 ));
                 // This client ignores HTTP/2 flow control. Half of a window is guaranteed to be available.
@@ -266,9 +266,9 @@ impl AttackContext {
         Ok(())
     }
 
-    async fn idle_connections(&self) -> io::Result<()> {
+    async fn open_idle_connections(&self) -> io::Result<()> {
         let mut held = Vec::new();
-        for _ in 0..self.silent {
+        for _ in 0..self.idle_connections {
             held.push(RawConnection::open(self.from, self.to, true).await?);
             self.count_attempts(1);
         }
@@ -319,7 +319,7 @@ impl AttackContext {
     }
 
     /// Sends peer messages without the cluster token.
-    async fn impersonate_peer(&self, dice: &mut SeededRng) -> io::Result<()> {
+    async fn impersonate_peer(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
         for path in ["Handshake", "Raft", "Call", "Raft", "Elsewhere"] {
             let stream = raw.next_stream_id();
@@ -327,7 +327,7 @@ impl AttackContext {
             let mut bytes = encode_headers(stream, &path, &[], false);
             bytes.extend(encode_data(
                 stream,
-                &encode_grpc_frame(&random_bytes(dice, 300), false),
+                &encode_grpc_frame(&random_bytes(rng, 300), false),
                 true,
             ));
             raw.send(&bytes).await?;
@@ -407,22 +407,22 @@ const FUZZ_FIELD_VALUES: &[&str] = &[
 ];
 
 /// Generates a body with known field names and invalid values, sometimes truncated or corrupted.
-fn fuzzed_body(dice: &mut SeededRng) -> Vec<u8> {
+fn fuzzed_body(rng: &mut SeededRng) -> Vec<u8> {
     let mut json = String::from("{");
-    for at in 0..dice.next_below(8) {
-        let name = dice.pick(FUZZ_FIELD_NAMES).copied().unwrap_or_default();
-        let value = dice.pick(FUZZ_FIELD_VALUES).copied().unwrap_or_default();
+    for at in 0..rng.next_below(8) {
+        let name = rng.pick(FUZZ_FIELD_NAMES).copied().unwrap_or_default();
+        let value = rng.pick(FUZZ_FIELD_VALUES).copied().unwrap_or_default();
         json.push_str(if at > 0 { "," } else { "" });
         json.push_str(&format!("\"{name}\":{value}"));
     }
     json.push('}');
     let mut bytes = json.into_bytes();
-    if dice.chance(20) {
-        let at = dice.next_below(bytes.len());
+    if rng.chance(20) {
+        let at = rng.next_below(bytes.len());
         bytes.truncate(at);
     }
-    if dice.chance(20) && !bytes.is_empty() {
-        let at = dice.next_below(bytes.len());
+    if rng.chance(20) && !bytes.is_empty() {
+        let at = rng.next_below(bytes.len());
         if let Some(byte) = bytes.get_mut(at) {
             *byte ^= 0x80;
         }
@@ -430,7 +430,7 @@ fn fuzzed_body(dice: &mut SeededRng) -> Vec<u8> {
     bytes
 }
 
-fn random_bytes(dice: &mut SeededRng, count: usize) -> Vec<u8> {
-    let words = std::iter::repeat_with(|| dice.next_u64().to_le_bytes()).take(count.div_ceil(8));
+fn random_bytes(rng: &mut SeededRng, count: usize) -> Vec<u8> {
+    let words = std::iter::repeat_with(|| rng.next_u64().to_le_bytes()).take(count.div_ceil(8));
     words.flatten().collect()
 }

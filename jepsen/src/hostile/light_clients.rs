@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::grpc::{Sdk, grpc_address, ignore_pushes, parse_success};
+use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, InstanceResponse};
 use proto::nacos::request_frame;
@@ -46,7 +46,7 @@ pub(super) async fn connect_listener(
     http: SocketAddr,
     tls: TlsConnector,
     token: Arc<str>,
-) -> (Sdk, u32) {
+) -> (SdkClient, u32) {
     sleep(Duration::from_millis(u64::from(number % 1_000))).await;
     let attempt = || async {
         let (from, socket) = (address(number), TcpSocket::new_v4()?);
@@ -54,7 +54,7 @@ pub(super) async fn connect_listener(
         let socket = socket.connect(grpc_address(http)).await?;
         socket.set_nodelay(true)?;
         let stream = tls.connect(http.ip().into(), socket).await?;
-        anyhow::Ok(Sdk::open_with_stream(stream, from, grpc_address(http)).await?)
+        anyhow::Ok(SdkClient::open_with_stream(stream, from, grpc_address(http)).await?)
     };
     let listen = ConfigBatchListenRequest {
         config_listen_contexts: vec![ListenContext {
@@ -68,8 +68,8 @@ pub(super) async fn connect_listener(
     let mut failures = 0;
     loop {
         if let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, attempt()).await
-            && let Ok(Ok(answer)) = timeout(SDK_TIMEOUT, sdk.call(listen.clone())).await
-            && parse_success::<ConfigChangeBatchListenResponse<'_>>(&answer).is_ok()
+            && let Ok(Ok(response)) = timeout(SDK_TIMEOUT, sdk.call(listen.clone())).await
+            && parse_success::<ConfigChangeBatchListenResponse<'_>>(&response).is_ok()
         {
             return (sdk, failures);
         }
@@ -92,9 +92,9 @@ pub(super) async fn run_provider(number: u16, http: SocketAddr) {
         ..InstanceRequest::default()
     };
     loop {
-        if let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), ignore_pushes())).await
-            && let Ok(Ok(answer)) = timeout(SDK_TIMEOUT, sdk.send_request(&register)).await
-            && parse_success::<InstanceResponse<'_>>(&answer).is_ok()
+        if let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), ignore_pushes())).await
+            && let Ok(Ok(response)) = timeout(SDK_TIMEOUT, sdk.send_request(&register)).await
+            && parse_success::<InstanceResponse<'_>>(&response).is_ok()
         {
             sdk.wait_until_closed().await;
             sleep(RETRY_DELAY * u32::from(number % 10)).await;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use loadtest::grpc::{CallError, Sdk, grpc_address, parse_success};
+use loadtest::grpc::{CallError, SdkClient, grpc_address, parse_success};
 use proto::nacos::naming::{
     BatchInstanceRequest, Instance, InstanceRequest, InstanceResponse, QueryServiceResponse,
     ServiceQueryRequest,
@@ -24,10 +24,10 @@ const SUBSCRIPTIONS_PER_CONNECTION: u64 = 20_000;
 
 impl AttackContext {
     /// Registers instances with metadata and names of all lengths.
-    pub(super) async fn register_large_instances(&self, dice: &mut SeededRng) -> io::Result<()> {
+    pub(super) async fn register_large_instances(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..20 {
-            let long = "x".repeat(1 << dice.next_below(16));
+            let long = "x".repeat(1 << rng.next_below(16));
             for body in [
                 format!(
                     r#"{{"serviceName":"s","instance":{{"ip":"a","port":1,"metadata":{{"k":"{long}"}}}}}}"#
@@ -50,7 +50,7 @@ impl AttackContext {
     /// Repeatedly sends batches far above the instance limit, and batches at the limit. They exceed the HTTP/2 flow
     /// control windows, so this attack must respect flow control, or the server would not read them.
     pub(super) async fn register_large_batches(&self) -> io::Result<()> {
-        let opened = timeout(SDK_TIMEOUT, Sdk::open(self.to, Arc::new(|_| {}))).await;
+        let opened = timeout(SDK_TIMEOUT, SdkClient::open(self.to, Arc::new(|_| {}))).await;
         let mut sdk = opened
             .map_err(|_| io::ErrorKind::TimedOut)?
             .map_err(io::Error::other)?;
@@ -76,9 +76,9 @@ impl AttackContext {
     }
 
     /// Subscribes to and queries a series of unknown services.
-    pub(super) async fn subscribe(&self, dice: &mut SeededRng) -> io::Result<()> {
+    pub(super) async fn subscribe(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
-        let salt = dice.next_u64();
+        let salt = rng.next_u64();
         for number in 0..SUBSCRIPTIONS_PER_CONNECTION {
             let body = format!(
                 r#"{{"subscribe":true,"groupName":"flood","serviceName":"{salt:x}-{number}","clusters":"c{number}"}}"#
@@ -100,18 +100,18 @@ impl AttackContext {
     }
 
     /// Watches patterns that match everything, are malformed, or consist of wildcards.
-    pub(super) async fn watch_patterns(&self, dice: &mut SeededRng) -> io::Result<()> {
+    pub(super) async fn watch_patterns(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let stars = "*a".repeat(500);
         for number in 0..400_u64 {
-            let pattern = match dice.next_below(5) {
+            let pattern = match rng.next_below(5) {
                 0 => "public>>*>>*".to_owned(),
                 1 => format!("public>>{stars}>>{stars}"),
                 2 => format!("public>>g{number}*>>*{number}"),
-                3 => "*".repeat(1 << dice.next_below(15)),
+                3 => "*".repeat(1 << rng.next_below(15)),
                 _ => format!("{number}>>>>*>>"),
             };
-            let keys = r#""public@@g@@s","#.repeat(dice.next_below(2_000));
+            let keys = r#""public@@g@@s","#.repeat(rng.next_below(2_000));
             for name in ["NamingFuzzyWatchRequest", "ConfigFuzzyWatchRequest"] {
                 let body = format!(
                     r#"{{"watchType":"WATCH","groupKeyPattern":"{pattern}","receivedServiceKeys":[{keys}"x"]}}"#
@@ -140,7 +140,7 @@ fn instance(number: usize) -> Instance<'static> {
 pub(super) async fn run_naming_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
     while diary.is_running() {
-        let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), Arc::new(|_| {}))).await
+        let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await
         else {
             diary.record_error(format!("registry client {key} cannot connect"));
             sleep(SDK_TIMEOUT).await;
@@ -169,7 +169,7 @@ pub(super) async fn run_naming_client(http: SocketAddr, key: String, diary: Arc<
     }
 }
 
-async fn register(sdk: &mut Sdk, key: &str, version: u64) -> Result<(), CallError> {
+async fn register(sdk: &mut SdkClient, key: &str, version: u64) -> Result<(), CallError> {
     let request = InstanceRequest {
         service_name: key.into(),
         kind: "registerInstance".into(),
@@ -181,19 +181,19 @@ async fn register(sdk: &mut Sdk, key: &str, version: u64) -> Result<(), CallErro
         },
         ..InstanceRequest::default()
     };
-    let answer = sdk.send_request(&request).await?;
-    parse_success::<InstanceResponse<'_>>(&answer).map(drop)
+    let response = sdk.send_request(&request).await?;
+    parse_success::<InstanceResponse<'_>>(&response).map(drop)
 }
 
 /// Returns the version in the metadata of the service's only instance, or all versions if there are several instances.
-async fn query(sdk: &mut Sdk, key: &str) -> Result<String, CallError> {
+async fn query(sdk: &mut SdkClient, key: &str) -> Result<String, CallError> {
     let request = ServiceQueryRequest {
         service_name: key.into(),
         ..ServiceQueryRequest::default()
     };
-    let answer = sdk.send_request(&request).await?;
-    let answer: QueryServiceResponse<'_> = parse_success(&answer)?;
-    let hosts = answer
+    let response = sdk.send_request(&request).await?;
+    let response: QueryServiceResponse<'_> = parse_success(&response)?;
+    let hosts = response
         .service_info
         .map(|service| service.hosts)
         .unwrap_or_default();

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use loadtest::cpu_quota::CpuQuota;
-use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
+use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
 use loadtest::process::{Program, ScratchDir};
 use loadtest::{ports, procfs};
 use serde_json::{Value, json};
@@ -50,7 +50,7 @@ pub struct Plan {
     /// Directory of the built SDKs.
     pub sdks: PathBuf,
     /// Duration of a flood.
-    pub flooded: Duration,
+    pub flood_duration: Duration,
     /// Number of clients in the storm.
     pub clients: u32,
     /// Maximum p99 latency of the SDK probes during a flood.
@@ -60,7 +60,7 @@ pub struct Plan {
 /// State shared by the cases.
 struct OverloadContext<'a> {
     plan: &'a Plan,
-    folder: &'a Path,
+    dir: &'a Path,
     cluster: Cluster,
     /// HTTP address of the leader.
     leader: SocketAddr,
@@ -85,7 +85,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         let judge = SdkProbe::start(
             name,
             &plan.sdks,
-            &scene.folder.join(name),
+            &scene.dir.join(name),
             scene.leader,
             login.clone(),
         )
@@ -136,14 +136,14 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
 impl<'a> OverloadContext<'a> {
     async fn start(
         server: &Path,
-        folder: &'a Path,
+        dir: &'a Path,
         plan: &'a Plan,
         shares: &[CpuQuota],
     ) -> anyhow::Result<OverloadContext<'a>> {
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
-        let [certificate, key] = ["cert.pem", "key.pem"].map(|name| folder.join(name).display().to_string());
-        std::fs::write(&certificate, made.cert.pem())?;
-        std::fs::write(&key, made.signing_key.serialize_pem())?;
+        let created = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+        let [certificate, key] = ["cert.pem", "key.pem"].map(|name| dir.join(name).display().to_string());
+        std::fs::write(&certificate, created.cert.pem())?;
+        std::fs::write(&key, created.signing_key.serialize_pem())?;
         let connections_max = CONNECTIONS_MAX.to_string();
         let settings = match &*plan.case {
             "leak" => vec![("RNACOS_GRPC_CONNECTIONS_MAX", &*connections_max)],
@@ -158,9 +158,9 @@ impl<'a> OverloadContext<'a> {
             // wrk cannot choose its source address, so it sends one in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
-        let mut specs = Cluster::specs(server, shares.len(), folder)?;
+        let mut specs = Cluster::specs(server, shares.len(), dir)?;
         for (spec, share) in specs.iter_mut().zip(shares) {
-            let within = share.wrap_program(program(folder, "env", &[]));
+            let within = share.wrap_program(program(dir, "env", &[]));
             spec.wrapper = [within.path.into()].into_iter().chain(within.arguments).collect();
             spec.extra = settings
                 .iter()
@@ -179,11 +179,11 @@ impl<'a> OverloadContext<'a> {
         loadtest::grpc::wait_until_open(&cluster.addresses()).await?;
         Ok(OverloadContext {
             plan,
-            folder,
+            dir,
             // The bootstrap node is the leader. An election would be reported as a violation.
             leader: cluster.addresses()[0],
             cluster,
-            certificate: made.cert,
+            certificate: created.cert,
             report: Report::new(&format!("hostile {}", plan.case)),
         })
     }
@@ -204,12 +204,12 @@ impl<'a> OverloadContext<'a> {
         let method = if self.plan.case == "writes" { "POST" } else { "GET" };
         let script =
             format!("wrk.method = '{method}'\nwrk.body = ''\nwrk.headers['X-Forwarded-For'] = '10.66.0.1'\n");
-        std::fs::write(self.folder.join("flood.lua"), script)?;
+        std::fs::write(self.dir.join("flood.lua"), script)?;
         let url = format!(
             "http://{}/nacos/v1/cs/configs?dataId=flood&group={GROUP}&content=x",
             self.leader
         );
-        let seconds = self.plan.flooded.as_secs().to_string();
+        let seconds = self.plan.flood_duration.as_secs().to_string();
         let arguments = [
             "-t1",
             "-c",
@@ -222,8 +222,8 @@ impl<'a> OverloadContext<'a> {
             "flood.lua",
             &url,
         ];
-        let mut wrk = program(self.folder, "wrk", &arguments).start()?;
-        wait_until("wrk exits", self.plan.flooded + HEAL_TIMEOUT, async || {
+        let mut wrk = program(self.dir, "wrk", &arguments).start()?;
+        wait_until("wrk exits", self.plan.flood_duration + HEAL_TIMEOUT, async || {
             !matches!(wrk.exit_status(), Ok(None))
         })
         .await?;
@@ -245,10 +245,10 @@ impl<'a> OverloadContext<'a> {
     /// A Java program creates a new client for each call, until the node reaches its connection limit. Then other
     /// applications start.
     async fn run_connection_leak(&mut self) -> anyhow::Result<()> {
-        let leaking = sdk::Sdk::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
-        let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
+        let leaking = sdk::SdkProcess::start(SDKS[0], &self.plan.sdks, &self.dir.join("leaking"))?;
+        let rejected = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
         let mut clients = 0;
-        while self.metric(self.leader, refused).await? == 0.0 {
+        while self.metric(self.leader, rejected).await? == 0.0 {
             anyhow::ensure!(
                 clients < 2 * CONNECTIONS_MAX,
                 "the node did not reach its connection limit"
@@ -266,7 +266,7 @@ impl<'a> OverloadContext<'a> {
         let open = |number: u32| {
             timeout(
                 SDK_TIMEOUT,
-                Sdk::open_from_address(
+                SdkClient::open_from_address(
                     light_clients::address(number * 64),
                     grpc_address(self.leader),
                     ignore_pushes(),
@@ -353,14 +353,14 @@ impl<'a> OverloadContext<'a> {
         for (number, http) in self.cluster.addresses().into_iter().enumerate() {
             text.push_str(&format!(" server node{number} {}\n", grpc_address(http)));
         }
-        std::fs::write(self.folder.join("haproxy.cfg"), text)?;
-        let haproxy = program(self.folder, "haproxy", &["-db", "-f", "haproxy.cfg"]);
+        std::fs::write(self.dir.join("haproxy.cfg"), text)?;
+        let haproxy = program(self.dir, "haproxy", &["-db", "-f", "haproxy.cfg"]);
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
         for number in 0..PROVIDERS {
             providers.spawn(light_clients::run_provider(number, front));
         }
         for name in SDKS {
-            let home = self.folder.join(format!("{name}-subscriber"));
+            let home = self.dir.join(format!("{name}-subscriber"));
             let judge =
                 SdkProbe::start(name, &self.plan.sdks, &home, front, json!({"domain": "naming"})).await?;
             let subscribe = json!({"op": "subscribe", "service": light_clients::SERVICE, "group": GROUP, "clusters": [], "listener": "l"});

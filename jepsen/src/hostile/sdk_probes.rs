@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::api::GROUP;
-use crate::sdk::Sdk;
+use crate::sdk::SdkProcess;
 use crate::verdict::Durations;
 
 /// Pause between two rounds.
@@ -18,7 +18,7 @@ const CONFIGS: u64 = 20;
 
 /// An SDK process whose client (named `judge`) measures request latency.
 pub(super) struct SdkProbe {
-    pub(super) sdk: Sdk,
+    pub(super) sdk: SdkProcess,
 }
 
 /// The measured results of an SDK client's requests.
@@ -28,13 +28,13 @@ pub(super) struct ProbeResults {
     pub(super) writes: Durations,
     pub(super) errors: Vec<String>,
     /// For each publish: its start time relative to the first publish, and its latency.
-    course: Vec<(Duration, Duration)>,
+    publish_timeline: Vec<(Duration, Duration)>,
 }
 
 impl ProbeResults {
-    /// Describes the first publishes that took longer than `most`, with the time at which each began.
-    pub(super) fn describe_slow_publishes(&self, most: Duration) -> String {
-        let slow = self.course.iter().filter(|(_, took)| *took > most).take(12);
+    /// Describes the first publishes that took longer than `max`, with the time at which each began.
+    pub(super) fn describe_slow_publishes(&self, max: Duration) -> String {
+        let slow = self.publish_timeline.iter().filter(|(_, took)| *took > max).take(12);
         let slow = slow.map(|(at, took)| format!("{} ms at {at:.1?}", took.as_millis()));
         slow.collect::<Vec<_>>().join(", ")
     }
@@ -49,7 +49,7 @@ impl SdkProbe {
         server: SocketAddr,
         options: Value,
     ) -> anyhow::Result<SdkProbe> {
-        let sdk = Sdk::start(name, built, home)?;
+        let sdk = SdkProcess::start(name, built, home)?;
         sdk.connect("judge", &[server], options).await?;
         Ok(SdkProbe { sdk })
     }
@@ -66,7 +66,7 @@ impl SdkProbe {
             let publish = json!({"op": "publish", "dataId": key, "group": GROUP, "content": content});
             let wrote = self.sdk.call("judge", publish).await;
             seen.writes.add(started.elapsed());
-            seen.course.push((started - first, started.elapsed()));
+            seen.publish_timeline.push((started - first, started.elapsed()));
             let started = Instant::now();
             let read = self
                 .sdk

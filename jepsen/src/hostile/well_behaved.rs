@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{CallError, Sdk, grpc_address, parse_success};
+use loadtest::grpc::{CallError, SdkClient, grpc_address, parse_success};
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest,
     ConfigPublishRequest, ConfigPublishResponse, ConfigQueryRequest, ConfigQueryResponse, ListenContext,
@@ -25,34 +25,34 @@ pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(20);
 /// Latencies and errors that a client observed.
 #[derive(Debug, Default)]
 pub(super) struct ClientResults {
-    pub(super) quiet: Durations,
-    pub(super) attacked: Durations,
+    pub(super) baseline: Durations,
+    pub(super) under_attack: Durations,
     pub(super) errors: Vec<String>,
 }
 
 /// Data shared by all clients of one kind.
 #[derive(Debug, Default)]
 pub(super) struct ClientRecorder {
-    found: Mutex<ClientResults>,
+    results: Mutex<ClientResults>,
     pub(super) under_attack: AtomicBool,
-    pub(super) ends: AtomicBool,
+    pub(super) stop: AtomicBool,
 }
 
 impl ClientRecorder {
     pub(super) fn results(&self) -> MutexGuard<'_, ClientResults> {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner)
+        self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn is_running(&self) -> bool {
-        !self.ends.load(Ordering::Relaxed)
+        !self.stop.load(Ordering::Relaxed)
     }
 
     pub(super) fn record_latency(&self, since: Instant) {
         let took = since.elapsed();
         let mut found = self.results();
         match self.under_attack.load(Ordering::Relaxed) {
-            true => found.attacked.add(took),
-            false => found.quiet.add(took),
+            true => found.under_attack.add(took),
+            false => found.baseline.add(took),
         }
     }
 
@@ -65,7 +65,7 @@ impl ClientRecorder {
 pub(super) async fn run_grpc_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
     while diary.is_running() {
-        let mut sdk = match timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), Arc::new(|_| {}))).await {
+        let mut sdk = match timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await {
             Ok(Ok(sdk)) => sdk,
             other => {
                 diary.record_error(format!("gRPC client {key} cannot connect: {other:?}"));
@@ -109,8 +109,8 @@ pub(super) async fn run_listener(http: SocketAddr, key: String, diary: Arc<Clien
                 bell.notify_one();
             }
         });
-        let listener = timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), on_push)).await;
-        let writer = timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), Arc::new(|_| {}))).await;
+        let listener = timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), on_push)).await;
+        let writer = timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await;
         let (Ok(Ok(mut listener)), Ok(Ok(mut writer))) = (listener, writer) else {
             diary.record_error(format!("listener of {key} cannot connect"));
             sleep(SDK_TIMEOUT).await;
@@ -132,8 +132,8 @@ pub(super) async fn run_listener(http: SocketAddr, key: String, diary: Arc<Clien
 }
 
 async fn measure_one_push(
-    listener: &mut Sdk,
-    writer: &mut Sdk,
+    listener: &mut SdkClient,
+    writer: &mut SdkClient,
     reported: &Notify,
     key: &str,
     last: &str,
@@ -181,29 +181,29 @@ pub(super) async fn run_http_client(http: SocketAddr, key: String, diary: Arc<Cl
     }
 }
 
-async fn publish(sdk: &mut Sdk, key: &str, content: &str) -> Result<(), CallError> {
+async fn publish(sdk: &mut SdkClient, key: &str, content: &str) -> Result<(), CallError> {
     let request = ConfigPublishRequest {
         data_id: key.into(),
         group: GROUP.into(),
         content: content.into(),
         ..ConfigPublishRequest::default()
     };
-    let answer = sdk.send_request(&request).await?;
-    parse_success::<ConfigPublishResponse<'_>>(&answer).map(drop)
+    let response = sdk.send_request(&request).await?;
+    parse_success::<ConfigPublishResponse<'_>>(&response).map(drop)
 }
 
-async fn query(sdk: &mut Sdk, key: &str) -> Result<String, CallError> {
+async fn query(sdk: &mut SdkClient, key: &str) -> Result<String, CallError> {
     let request = ConfigQueryRequest {
         data_id: key.into(),
         group: GROUP.into(),
         ..ConfigQueryRequest::default()
     };
-    let answer = sdk.send_request(&request).await?;
-    let answer: ConfigQueryResponse<'_> = parse_success(&answer)?;
-    Ok(answer.content.unwrap_or_default().into_owned())
+    let response = sdk.send_request(&request).await?;
+    let response: ConfigQueryResponse<'_> = parse_success(&response)?;
+    Ok(response.content.unwrap_or_default().into_owned())
 }
 
-async fn listen(sdk: &mut Sdk, key: &str, has: &str) -> Result<(), CallError> {
+async fn listen(sdk: &mut SdkClient, key: &str, has: &str) -> Result<(), CallError> {
     let md5 = if has.is_empty() {
         String::new()
     } else {
@@ -218,6 +218,6 @@ async fn listen(sdk: &mut Sdk, key: &str, has: &str) -> Result<(), CallError> {
         }],
         ..ConfigBatchListenRequest::default()
     };
-    let answer = sdk.send_request(&request).await?;
-    parse_success::<ConfigChangeBatchListenResponse<'_>>(&answer).map(drop)
+    let response = sdk.send_request(&request).await?;
+    parse_success::<ConfigChangeBatchListenResponse<'_>>(&response).map(drop)
 }

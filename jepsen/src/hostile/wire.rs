@@ -83,14 +83,14 @@ impl RawConnection {
     pub(super) async fn open_http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
         let mut raw = RawConnection::open(from, to, reads).await?;
         let mut hello = PREFACE.to_vec();
-        hello.extend(frame(SETTINGS, 0, 0, &[]));
+        hello.extend(encode_http2_frame(SETTINGS, 0, 0, &[]));
         if reads {
-            hello.extend(frame(WINDOW_UPDATE, 0, 0, &0x7ffe_0000_u32.to_be_bytes()));
+            hello.extend(encode_http2_frame(WINDOW_UPDATE, 0, 0, &0x7ffe_0000_u32.to_be_bytes()));
         }
         raw.send(&hello).await?;
         // The server's SETTINGS apply from here on. Wait briefly, so that they have almost certainly arrived.
         tokio::time::sleep(Duration::from_millis(20)).await;
-        raw.send(&frame(SETTINGS, ACK, 0, &[])).await?;
+        raw.send(&encode_http2_frame(SETTINGS, ACK, 0, &[])).await?;
         Ok(raw)
     }
 
@@ -140,7 +140,7 @@ impl RawConnection {
 }
 
 /// Encodes an HTTP/2 frame.
-pub(super) fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+pub(super) fn encode_http2_frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap_or(u32::MAX).to_be_bytes();
     let mut bytes = vec![length[1], length[2], length[3], kind, flags];
     bytes.extend(stream.to_be_bytes());
@@ -168,7 +168,7 @@ pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], 
     while let Some(piece) = pieces.next() {
         let last = if pieces.peek().is_none() { END_HEADERS } else { 0 };
         let flags = last | if kind == HEADERS { ends } else { 0 };
-        bytes.extend(frame(kind, flags, stream, piece));
+        bytes.extend(encode_http2_frame(kind, flags, stream, piece));
         // The rest follows in CONTINUATION frames.
         kind = 9;
     }
@@ -177,7 +177,7 @@ pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], 
 
 /// Encodes an `RST_STREAM` frame.
 pub(super) fn encode_reset(stream: u32) -> Vec<u8> {
-    frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes())
+    encode_http2_frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes())
 }
 
 /// Encodes stream data as HTTP/2 `DATA`.
@@ -190,7 +190,7 @@ pub(super) fn encode_data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
         } else {
             0
         };
-        bytes.extend(frame(DATA, flags, stream, piece));
+        bytes.extend(encode_http2_frame(DATA, flags, stream, piece));
     }
     bytes
 }

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
-use loadtest::http::encode;
+use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
+use loadtest::http::encode_form;
 use loadtest::naming::{
     GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER, Registration, heartbeat_code, ip,
 };
@@ -45,13 +45,13 @@ pub(super) struct AccessToken(pub(super) String);
 /// Data shared by all applications.
 struct SharedState {
     addresses: Vec<SocketAddr>,
-    patience: u32,
+    timeout_multiplier: u32,
     stop: AtomicBool,
     /// True once all instances are registered. From then on, every instance list must be complete.
-    all_there: AtomicBool,
+    all_registered: AtomicBool,
     login: RwLock<Option<AccessToken>>,
-    wrong: Mutex<Vec<String>>,
-    answers: Mutex<Durations>,
+    errors: Mutex<Vec<String>>,
+    latencies: Mutex<Durations>,
 }
 
 impl SharedState {
@@ -65,7 +65,7 @@ impl SharedState {
     }
 
     fn record_error(&self, what: String) {
-        self.wrong
+        self.errors
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .push(what);
@@ -96,39 +96,39 @@ pub(super) fn application_identifier(row: &Value) -> String {
 
 /// The running applications.
 pub(super) struct Applications {
-    world: Arc<SharedState>,
+    shared: Arc<SharedState>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Applications {
-    pub(super) fn start(addresses: &[SocketAddr], patience: u32) -> Applications {
-        let world = Arc::new(SharedState {
+    pub(super) fn start(addresses: &[SocketAddr], timeout_multiplier: u32) -> Applications {
+        let shared = Arc::new(SharedState {
             addresses: addresses.to_vec(),
-            patience,
+            timeout_multiplier,
             stop: AtomicBool::default(),
-            all_there: AtomicBool::default(),
+            all_registered: AtomicBool::default(),
             login: RwLock::default(),
-            wrong: Mutex::default(),
-            answers: Mutex::default(),
+            errors: Mutex::default(),
+            latencies: Mutex::default(),
         });
         let tasks = (0..TOTAL_APPLICATIONS).map(|number| {
-            let world = Arc::clone(&world);
+            let shared = Arc::clone(&shared);
             if number < HTTP_APPLICATIONS {
-                tokio::spawn(HttpApplication::new(world, number).run())
+                tokio::spawn(HttpApplication::new(shared, number).run())
             } else {
-                tokio::spawn(GrpcApplication { world, number }.run())
+                tokio::spawn(GrpcApplication { shared, number }.run())
             }
         });
         Applications {
             tasks: tasks.collect(),
-            world,
+            shared,
         }
     }
 
     /// Waits until every node lists every application. From then on each list must be complete.
     pub(super) async fn wait_until_listed(&self, timeout: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + timeout;
-        for address in &self.world.addresses {
+        for address in &self.shared.addresses {
             let mut client = Client::new(*address, timeout);
             loop {
                 let list = client.call("GET", &list_target("")).await;
@@ -142,7 +142,7 @@ impl Applications {
                 sleep(POLL_INTERVAL).await;
             }
         }
-        self.world.all_there.store(true, Ordering::Relaxed);
+        self.shared.all_registered.store(true, Ordering::Relaxed);
         Ok(())
     }
 
@@ -157,13 +157,13 @@ impl Applications {
 
     /// Gives all applications credentials. The gRPC applications are restarted with them.
     pub(super) async fn log_in(&self, login: AccessToken) {
-        *self.world.login.write().unwrap_or_else(PoisonError::into_inner) = Some(login);
+        *self.shared.login.write().unwrap_or_else(PoisonError::into_inner) = Some(login);
         // After its pause, each application picks up the credentials, reconnects, and closes the old connection.
-        sleep((REQUEST_INTERVAL + CONNECTION_OVERLAP) * 3 * self.world.patience).await;
+        sleep((REQUEST_INTERVAL + CONNECTION_OVERLAP) * 3 * self.shared.timeout_multiplier).await;
     }
 
     pub(super) async fn stop(self, report: &mut Report) {
-        self.world.stop.store(true, Ordering::Relaxed);
+        self.shared.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
             if let Err(error) = task.await {
                 report.mark_inconclusive(format!("an application failed: {error}"));
@@ -172,19 +172,19 @@ impl Applications {
         let take = |wrong: &Mutex<Vec<String>>| {
             std::mem::take(&mut *wrong.lock().unwrap_or_else(PoisonError::into_inner))
         };
-        take(&self.world.wrong)
+        take(&self.shared.errors)
             .into_iter()
             .for_each(|what| report.add_violation(what));
-        let answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        report.add_measurement("request latency, including retries", &*answers);
-        report.require(answers.count() > 100, || {
+        let responses = self.shared.latencies.lock().unwrap_or_else(PoisonError::into_inner);
+        report.add_measurement("request latency, including retries", &*responses);
+        report.require(responses.count() > 100, || {
             "too few requests received a response".to_owned()
         });
     }
 }
 
 fn list_target(token: &str) -> String {
-    let query = encode(&[
+    let query = encode_form(&[
         ("serviceName", SERVICE),
         ("groupName", GROUP),
         ("accessToken", token),
@@ -194,7 +194,7 @@ fn list_target(token: &str) -> String {
 
 /// The instances that are missing from a list.
 fn missing_instances(body: &str) -> Vec<u32> {
-    let listed = InstanceList::read(body.as_bytes()).map(|listed| listed.instances());
+    let listed = InstanceList::parse(body.as_bytes()).map(|listed| listed.instances());
     let listed = listed.unwrap_or_default();
     (0..TOTAL_APPLICATIONS)
         .filter(|number| !listed.contains(number))
@@ -204,22 +204,22 @@ fn missing_instances(body: &str) -> Vec<u32> {
 /// An HTTP application. Repeatedly sends a heartbeat for its instance, writes a config, reads it back, and checks the
 /// instance list.
 struct HttpApplication {
-    world: Arc<SharedState>,
+    shared: Arc<SharedState>,
     number: u32,
     clients: Vec<Client>,
 }
 
 impl HttpApplication {
-    fn new(world: Arc<SharedState>, number: u32) -> HttpApplication {
-        let timeout = RETRY_WINDOW * world.patience;
-        let clients = world
+    fn new(shared: Arc<SharedState>, number: u32) -> HttpApplication {
+        let timeout = RETRY_WINDOW * shared.timeout_multiplier;
+        let clients = shared
             .addresses
             .iter()
             .map(|address| Client::new(*address, timeout));
         HttpApplication {
             number,
             clients: clients.collect(),
-            world,
+            shared,
         }
     }
 
@@ -233,7 +233,7 @@ impl HttpApplication {
             ("port", &port),
         ];
         for change in 0_u64.. {
-            if self.world.is_stopping() {
+            if self.shared.is_stopping() {
                 return;
             }
             let content = change.to_string();
@@ -245,12 +245,12 @@ impl HttpApplication {
             // not written.
             let is_content = |text: &str| text.parse::<u64>().is_ok_and(|read| read <= change);
             if read.as_deref().is_some_and(|text| !is_content(text)) {
-                self.world
+                self.shared
                     .record_error(format!("{config}: wrote {content}, but read {read:?}"));
             }
             let beat = format!("{INSTANCE_PATH}/beat");
             let beat = self.request("PUT", &beat, &instance).await;
-            if beat.is_some_and(|answer| heartbeat_code(answer.as_bytes()) != Some(10_200)) {
+            if beat.is_some_and(|response| heartbeat_code(response.as_bytes()) != Some(10_200)) {
                 self.request("POST", INSTANCE_PATH, &instance).await;
             }
             self.check_instance_list().await;
@@ -259,7 +259,7 @@ impl HttpApplication {
     }
 
     async fn check_instance_list(&mut self) {
-        let must_be_whole = self.world.all_there.load(Ordering::Relaxed);
+        let must_be_whole = self.shared.all_registered.load(Ordering::Relaxed);
         let service = [("serviceName", SERVICE), ("groupName", GROUP)];
         let Some(list) = self
             .request("GET", &format!("{INSTANCE_PATH}/list"), &service)
@@ -269,7 +269,7 @@ impl HttpApplication {
         };
         let missing = missing_instances(&list);
         if must_be_whole && !missing.is_empty() {
-            self.world
+            self.shared
                 .record_error(format!("instances {missing:?} are missing from a list"));
         }
     }
@@ -277,27 +277,27 @@ impl HttpApplication {
     /// Tries each node until one responds. Returns `None` if none responded in time, or if the request was rejected.
     /// Both are reported as errors.
     async fn request(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> Option<String> {
-        let token = self.world.token();
+        let token = self.shared.token();
         let mut pairs = pairs.to_vec();
         pairs.push(("accessToken", &token));
         let request = format!(
             "{method} {path}?{} HTTP/1.1\r\nHost: node\r\nUser-Agent: {}\r\nContent-Length: 0\r\n\r\n",
-            encode(&pairs),
+            encode_form(&pairs),
             application_user_agent(self.number)
         );
         let (started, mut last) = (Instant::now(), String::new());
-        while started.elapsed() < RETRY_WINDOW * self.world.patience {
+        while started.elapsed() < RETRY_WINDOW * self.shared.timeout_multiplier {
             match self.clients[0].send(request.as_bytes()).await {
                 Outcome::Done(Reply { status: 200, body }) => {
-                    let mut answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
-                    answers.add(started.elapsed());
+                    let mut responses = self.shared.latencies.lock().unwrap_or_else(PoisonError::into_inner);
+                    responses.add(started.elapsed());
                     return Some(body);
                 }
                 Outcome::Done(Reply {
                     status: status @ (401 | 403),
                     body,
                 }) => {
-                    self.world
+                    self.shared
                         .record_error(format!("{method} {path} was rejected: {status} {body}"));
                     return None;
                 }
@@ -306,7 +306,7 @@ impl HttpApplication {
             self.clients.rotate_left(1);
             sleep(POLL_INTERVAL).await;
         }
-        self.world
+        self.shared
             .record_error(format!("{method} {path} failed after retries: {last}"));
         None
     }
@@ -315,12 +315,12 @@ impl HttpApplication {
 /// A gRPC application. Registers, subscribes and keeps its connection open. If the connection breaks, it fails over to
 /// the next node.
 struct GrpcApplication {
-    world: Arc<SharedState>,
+    shared: Arc<SharedState>,
     number: u32,
 }
 
 /// The reason that a call failed.
-enum Failure {
+enum CallError {
     /// The connection is broken; a new one is needed.
     Broken,
     /// The request was rejected, with or without credentials.
@@ -330,11 +330,11 @@ enum Failure {
 impl GrpcApplication {
     async fn run(self) {
         let mut node = self.number as usize;
-        let mut former: Option<Sdk> = None;
-        while !self.world.is_stopping() {
-            node = (node + 1) % self.world.addresses.len();
-            let token = self.world.token();
-            let Some(mut sdk) = self.connect(self.world.addresses[node], &token).await else {
+        let mut former: Option<SdkClient> = None;
+        while !self.shared.is_stopping() {
+            node = (node + 1) % self.shared.addresses.len();
+            let token = self.shared.token();
+            let Some(mut sdk) = self.connect(self.shared.addresses[node], &token).await else {
                 sleep(POLL_INTERVAL).await;
                 continue;
             };
@@ -348,8 +348,8 @@ impl GrpcApplication {
         }
     }
 
-    async fn connect(&self, address: SocketAddr, token: &str) -> Option<Sdk> {
-        let opened = Sdk::open_from_address(
+    async fn connect(&self, address: SocketAddr, token: &str) -> Option<SdkClient> {
+        let opened = SdkClient::open_from_address(
             application_address(self.number),
             grpc_address(address),
             ignore_pushes(),
@@ -366,7 +366,7 @@ impl GrpcApplication {
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let registered = request(&mut sdk, &registration.message(REGISTER, &[]), token).await;
+        let registered = request(&mut sdk, &registration.grpc_request(REGISTER, &[]), token).await;
         self.record_result(&registered);
         let subscribed = request(&mut sdk, &subscribe, token).await;
         self.record_result(&subscribed);
@@ -374,14 +374,14 @@ impl GrpcApplication {
     }
 
     /// Runs until the connection breaks or the credentials change. Returns true if the credentials have changed.
-    async fn keep_alive(&self, sdk: &mut Sdk, token: &str) -> bool {
+    async fn keep_alive(&self, sdk: &mut SdkClient, token: &str) -> bool {
         let config = format!("logins.{}", self.number);
-        while !self.world.is_stopping() {
-            if self.world.token() != token {
+        while !self.shared.is_stopping() {
+            if self.shared.token() != token {
                 return true;
             }
             let is_idle = self.number == TOTAL_APPLICATIONS - 1;
-            let answer = if is_idle {
+            let response = if is_idle {
                 request(sdk, &HealthCheckRequest::default(), "").await
             } else {
                 let publish = ConfigPublishRequest {
@@ -392,8 +392,8 @@ impl GrpcApplication {
                 };
                 request(sdk, &publish, token).await
             };
-            self.record_result(&answer);
-            if matches!(answer, Err(Failure::Broken)) {
+            self.record_result(&response);
+            if matches!(response, Err(CallError::Broken)) {
                 return false;
             }
             sleep(REQUEST_INTERVAL).await;
@@ -401,26 +401,26 @@ impl GrpcApplication {
         false
     }
 
-    fn record_result(&self, answer: &Result<(), Failure>) {
-        if let Err(Failure::Refused(why)) = answer {
-            self.world
-                .record_error(format!("application {} was rejected: {why}", self.number));
+    fn record_result(&self, response: &Result<(), CallError>) {
+        if let Err(CallError::Refused(reason)) = response {
+            self.shared
+                .record_error(format!("application {} was rejected: {reason}", self.number));
         }
     }
 }
 
 /// Sends one request. If the response asks for a retry, the connection counts as broken, since SDKs then fail over to
 /// the next node.
-async fn request<M: Message>(sdk: &mut Sdk, message: &M, token: &str) -> Result<(), Failure> {
+async fn request<M: Message>(sdk: &mut SdkClient, message: &M, token: &str) -> Result<(), CallError> {
     let frame = request_frame(message, &[("accessToken", token)], "");
-    let answer = timeout(GRPC_CALL_TIMEOUT, sdk.call(frame)).await;
-    let Ok(Ok(answer)) = answer else {
-        return Err(Failure::Broken);
+    let response = timeout(GRPC_CALL_TIMEOUT, sdk.call(frame)).await;
+    let Ok(Ok(response)) = response else {
+        return Err(CallError::Broken);
     };
-    let ack: Ack<'_> = answer.read().map_err(|_| Failure::Broken)?;
+    let ack: Ack<'_> = response.read().map_err(|_| CallError::Broken)?;
     match ack.error_code {
         _ if ack.result_code == SUCCESS => Ok(()),
-        403 => Err(Failure::Refused(ack.message.unwrap_or_default().into_owned())),
-        _ => Err(Failure::Broken),
+        403 => Err(CallError::Refused(ack.message.unwrap_or_default().into_owned())),
+        _ => Err(CallError::Broken),
     }
 }

@@ -37,14 +37,14 @@ pub async fn run(server: &Path, scratch: &ScratchDir, own_ports: bool) -> anyhow
              metadata={{\"app\":\"foo\",\"id\":\"00{}\"}}",
             place + 1
         );
-        let answer = Client::new(node, HEAL_TIMEOUT).post(INSTANCE_PATH, &form).await;
+        let response = Client::new(node, HEAL_TIMEOUT).post(INSTANCE_PATH, &form).await;
         let right = Outcome::Done(Reply {
             status: 200,
             body: "ok".to_owned(),
         });
-        if answer != right {
+        if response != right {
             report.add_violation(format!(
-                "registration on node {} returned {answer:?}, expected ok",
+                "registration on node {} returned {response:?}, expected ok",
                 place + 1
             ));
         }
@@ -86,7 +86,7 @@ async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
 
 /// True if the list has exactly the three instances, all healthy and with their metadata.
 fn is_complete(body: &str) -> bool {
-    let Ok(listed) = InstanceList::read(body.as_bytes()) else {
+    let Ok(listed) = InstanceList::parse(body.as_bytes()) else {
         return false;
     };
     let has = |(place, (port, ip)): (usize, (u16, &str))| {

@@ -79,16 +79,16 @@ pub struct Findings {
     /// Violated guarantees.
     pub violations: Vec<String>,
     /// Number of lists that were checked for a lost instance.
-    pub judged_present: usize,
+    pub presence_checks: usize,
     /// Number of lists that were checked for an instance that should no longer exist.
-    pub judged_absent: usize,
+    pub absence_checks: usize,
     /// Number of requests, by type, to nodes that were isolated from all others.
-    pub alone: BTreeMap<RequestKind, usize>,
+    pub isolated_requests: BTreeMap<RequestKind, usize>,
 }
 
 /// A registration that is checked for losses.
 struct CheckedRegistration<'r> {
-    life: &'r Registration,
+    registration: &'r Registration,
     acknowledged: Micros,
     /// Time until which the instance must be listed; `MAX` if the registration never ended.
     until: Micros,
@@ -132,7 +132,7 @@ fn check_losses(
         .values()
         .filter_map(|life| checked_registration(record, problems, life))
     {
-        if judged.life.service != service {
+        if judged.registration.service != service {
             continue;
         }
         let mut known: Option<Micros> = None;
@@ -142,7 +142,7 @@ fn check_losses(
             if seen.answered >= judged.until {
                 break;
             }
-            let kept = is_kept_alive(judged.life, seen.answered);
+            let kept = is_kept_alive(judged.registration, seen.answered);
             if known.is_some_and(|since| problems.was_dead(node, since, seen.answered)) || !kept {
                 known = None;
             }
@@ -156,18 +156,18 @@ fn check_losses(
             let shows = seen
                 .hosts
                 .iter()
-                .any(|(instance, ..)| *instance == judged.life.instance);
+                .any(|(instance, ..)| *instance == judged.registration.instance);
             if known.is_some() {
-                findings.judged_present += 1;
+                findings.presence_checks += 1;
                 if !shows {
                     findings.violations.push(format!(
                         "loss: node {} did not list instance {} of service {service} at {}, registered as {} over \
                          {:?} at {} and never ended{}",
                         node + 1,
-                        judged.life.instance,
+                        judged.registration.instance,
                         format_seconds(seen.asked),
-                        judged.life.keeper,
-                        judged.life.way,
+                        judged.registration.keeper,
+                        judged.registration.way,
                         format_seconds(judged.acknowledged),
                         if judged.until == Micros::MAX { "" } else { " by then" }
                     ));
@@ -175,14 +175,14 @@ fn check_losses(
                 }
             }
             let is_his =
-                |shown: &ListedInstance| shown.0 == judged.life.instance && shown.1 == judged.life.keeper;
+                |shown: &ListedInstance| shown.0 == judged.registration.instance && shown.1 == judged.registration.keeper;
             // An earlier response from this node contained the registration, so later responses must contain it too.
             if known.is_none() && kept && seen.hosts.iter().any(is_his) && seen.asked >= judged.acknowledged {
                 known = Some(seen.asked);
             }
         }
         let Some(end) = judged
-            .life
+            .registration
             .end
             .filter(|end| end.how == EndReason::Forgotten && end.node == node)
         else {
@@ -190,12 +190,12 @@ fn check_losses(
         };
         // The node may have queried another node about the instance, so the rule applies only if all nodes knew it.
         let all_knew = taught <= end.asked && !problems.was_any_node_dead(taught, end.asked);
-        if all_knew && is_kept_alive(judged.life, end.asked) {
+        if all_knew && is_kept_alive(judged.registration, end.asked) {
             findings.violations.push(format!(
                 "loss: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, although all \
                  nodes knew the instance",
                 node + 1,
-                judged.life.instance,
+                judged.registration.instance,
                 format_seconds(end.asked)
             ));
         }
@@ -254,18 +254,18 @@ fn check_empty_lists(
 fn checked_registration<'r>(
     record: &'r RunRecord,
     problems: &FaultPeriods,
-    life: &'r Registration,
+    registration: &'r Registration,
 ) -> Option<CheckedRegistration<'r>> {
-    let acknowledged = life.acknowledged?;
-    if life.expires < CHECKED_TIMEOUT_MIN {
+    let acknowledged = registration.acknowledged?;
+    if registration.expires < CHECKED_TIMEOUT_MIN {
         return None;
     }
-    let until = match life.end {
+    let until = match registration.end {
         None => Micros::MAX,
         Some(end) if end.how == EndReason::Broken => {
-            let with_its_node = problems.was_dead(life.node, end.asked.saturating_sub(SECOND), end.asked);
+            let with_its_node = problems.was_dead(registration.node, end.asked.saturating_sub(SECOND), end.asked);
             if with_its_node {
-                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(record, life, end.asked))
+                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(record, registration, end.asked))
             } else {
                 end.asked
             }
@@ -273,7 +273,7 @@ fn checked_registration<'r>(
         Some(end) => end.asked,
     };
     Some(CheckedRegistration {
-        life,
+        registration,
         acknowledged,
         until,
     })
@@ -322,12 +322,12 @@ struct AbsencePeriod {
     /// When the client removed the instance.
     from: Micros,
     /// Time from which no node may list the instance; `MAX` if there is no such time.
-    nowhere: Micros,
+    removal_deadline: Micros,
     /// When the client requested the next registration; `MAX` if there was none.
     to: Micros,
     /// True if the instance was deregistered and all nodes can know this. A node that has stopped listing it must then
     /// not list it again, regardless of faults.
-    for_good: bool,
+    is_permanent: bool,
     /// True if a request for the instance may still be applied.
     in_doubt: bool,
 }
@@ -367,20 +367,20 @@ fn check_stale_instances(
                 settled = problems.next_fault_free_start(seen.asked, QUIET_PERIOD) + QUIET_PERIOD;
             }
             let (again, too_late) = (
-                (gone.for_good && forgotten.is_some() && !is_news) || (lacked_settled && !gone.in_doubt),
-                seen.asked >= gone.nowhere,
+                (gone.is_permanent && forgotten.is_some() && !is_news) || (lacked_settled && !gone.in_doubt),
+                seen.asked >= gone.removal_deadline,
             );
             if again || too_late {
-                findings.judged_absent += 1;
+                findings.absence_checks += 1;
             }
             if shows && (again || too_late) {
-                let why = if again {
+                let reason = if again {
                     "had already removed it earlier"
                 } else {
                     "should have removed it by then"
                 };
                 findings.violations.push(format!(
-                    "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {why}",
+                    "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {reason}",
                     node + 1,
                     gone.instance,
                     format_seconds(seen.asked),
@@ -429,14 +429,14 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         let untold =
             end.acknowledged.is_some() && problems.was_dead(end.node, from, from + REPLICATION_WINDOW);
         let deregistered = end.how == EndReason::Deregistered && end.acknowledged.is_some();
-        let for_good = deregistered && !in_doubt && !untold;
+        let is_permanent = deregistered && !in_doubt && !untold;
         // A late request may register the instance again, which then has to expire.
         let from_when = if in_doubt {
             from + LATE_REQUEST_WINDOW
         } else {
             from
         };
-        let expires = match (for_good, life.way) {
+        let expires = match (is_permanent, life.way) {
             (true, _) => 0,
             (false, ClientProtocol::Http) => life.expires + EXPIRY_SLACK,
             (false, ClientProtocol::Grpc) => SECOND,
@@ -452,7 +452,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         let at_once = problems.next_fault_free_start(from_when, expires + QUIET_PERIOD) == from_when
             && !in_doubt
             && !kept_elsewhere;
-        let nowhere = if for_good || at_once {
+        let removal_deadline = if is_permanent || at_once {
             problems.next_fault_free_start(from_when + expires, QUIET_PERIOD) + QUIET_PERIOD
         } else {
             let at_worst = from_when + life.expires.max(expires) + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK;
@@ -461,9 +461,9 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         all.push(AbsencePeriod {
             instance: life.instance,
             from,
-            nowhere,
+            removal_deadline,
             to,
-            for_good,
+            is_permanent,
             in_doubt,
         });
     }
@@ -554,7 +554,7 @@ fn check_availability(record: &RunRecord, problems: &FaultPeriods, nodes: usize,
             continue;
         }
         if problems.was_isolated(asked.node, nodes, asked.asked, asked.answered) && asked.wrong.is_none() {
-            *findings.alone.entry(asked.what).or_insert(0) += 1;
+            *findings.isolated_requests.entry(asked.what).or_insert(0) += 1;
         }
         if asked.wrong.is_some() {
             wrong.entry((asked.node, asked.what)).or_default().push(asked);

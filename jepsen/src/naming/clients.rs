@@ -50,7 +50,7 @@ pub enum ClientKind {
     /// HTTP. Uses a different node for each request.
     Roaming,
     /// HTTP. Has a short timeout, occasionally dies, and uses a different node for each request.
-    Mortal,
+    Crashing,
     /// gRPC. Occasionally switches nodes, dies or deregisters.
     Connected,
 }
@@ -61,7 +61,7 @@ impl ClientKind {
         Self::Connected,
         Self::Roaming,
         Self::Connected,
-        Self::Mortal,
+        Self::Crashing,
         Self::Connected,
     ];
 
@@ -71,7 +71,7 @@ impl ClientKind {
 
     fn heartbeat_timeout(self) -> Duration {
         match self {
-            Self::Mortal => Duration::from_secs(6),
+            Self::Crashing => Duration::from_secs(6),
             Self::Bound | Self::Roaming | Self::Connected => Duration::from_secs(30),
         }
     }
@@ -128,35 +128,35 @@ pub(super) enum ClientAction {
 }
 
 impl ClientAction {
-    pub(super) fn choose_random(dice: &mut SeededRng, habit: ClientKind) -> Self {
-        match (habit, dice.next_below(10)) {
+    pub(super) fn choose_random(rng: &mut SeededRng, habit: ClientKind) -> Self {
+        match (habit, rng.next_below(10)) {
             (ClientKind::Connected, 0..=2) => Self::Move,
             (ClientKind::Connected, 3..=5) | (ClientKind::Bound | ClientKind::Roaming, 0..=4) => {
                 Self::Deregister
             }
-            (ClientKind::Connected, 6..=7) | (ClientKind::Mortal, 0..=5) => Self::Die,
-            (ClientKind::Mortal, 6..=7) => Self::Deregister,
+            (ClientKind::Connected, 6..=7) | (ClientKind::Crashing, 0..=5) => Self::Die,
+            (ClientKind::Crashing, 6..=7) => Self::Deregister,
             _ => Self::Stay,
         }
     }
 }
 
-pub(super) fn random_duration(dice: &mut SeededRng, (from, to): (u64, u64)) -> Duration {
-    Duration::from_millis(dice.next_in_range(from, to))
+pub(super) fn random_duration(rng: &mut SeededRng, (from, to): (u64, u64)) -> Duration {
+    Duration::from_millis(rng.next_in_range(from, to))
 }
 
-pub(super) fn heartbeat_interval(dice: &mut SeededRng) -> Duration {
-    random_duration(dice, HEARTBEAT_INTERVAL_MS)
+pub(super) fn heartbeat_interval(rng: &mut SeededRng) -> Duration {
+    random_duration(rng, HEARTBEAT_INTERVAL_MS)
 }
 
-pub(super) fn heartbeat_count(dice: &mut SeededRng) -> u64 {
-    dice.next_in_range(HEARTBEATS_PER_ACTION.0, HEARTBEATS_PER_ACTION.1)
+pub(super) fn heartbeat_count(rng: &mut SeededRng) -> u64 {
+    rng.next_in_range(HEARTBEATS_PER_ACTION.0, HEARTBEATS_PER_ACTION.1)
 }
 
 /// Waits without a registered instance. When the run ends, half of the clients register immediately.
-pub(super) async fn stay_unregistered(world: &SharedState, dice: &mut SeededRng) -> bool {
-    let back = dice.chance(50);
-    let end = tokio::time::Instant::now() + random_duration(dice, UNREGISTERED_MS);
+pub(super) async fn stay_unregistered(world: &SharedState, rng: &mut SeededRng) -> bool {
+    let back = rng.chance(50);
+    let end = tokio::time::Instant::now() + random_duration(rng, UNREGISTERED_MS);
     while tokio::time::Instant::now() < end && !world.is_settling() {
         sleep(Duration::from_millis(50)).await;
     }
@@ -182,12 +182,12 @@ pub fn start(count: usize, seed: u64, world: &Arc<SharedState>) -> Vec<JoinHandl
     (0..count)
         .map(|number| {
             let (world, habit) = (Arc::clone(world), ClientKind::for_client(number));
-            let dice = SeededRng::new(seed ^ ((number as u64 + 1) << 40));
+            let rng = SeededRng::new(seed ^ ((number as u64 + 1) << 40));
             let instance = u32::try_from(number).unwrap_or(0);
             if habit == ClientKind::Connected {
-                tokio::spawn(GrpcClient::new(world, instance, dice).run())
+                tokio::spawn(GrpcClient::new(world, instance, rng).run())
             } else {
-                tokio::spawn(HttpClient::new(world, instance, habit, dice).run())
+                tokio::spawn(HttpClient::new(world, instance, habit, rng).run())
             }
         })
         .collect()
@@ -195,10 +195,10 @@ pub fn start(count: usize, seed: u64, world: &Arc<SharedState>) -> Vec<JoinHandl
 
 /// A client that uses HTTP.
 struct HttpClient {
-    world: Arc<SharedState>,
+    shared: Arc<SharedState>,
     instance: u32,
-    habit: ClientKind,
-    dice: SeededRng,
+    kind: ClientKind,
+    rng: SeededRng,
     /// One HTTP client per node.
     clients: Vec<Client>,
     /// Index of the node for the next request.
@@ -214,18 +214,18 @@ struct AttemptResult {
 }
 
 impl HttpClient {
-    fn new(world: Arc<SharedState>, instance: u32, habit: ClientKind, dice: SeededRng) -> Self {
-        let clients = world
+    fn new(shared: Arc<SharedState>, instance: u32, kind: ClientKind, rng: SeededRng) -> Self {
+        let clients = shared
             .addresses
             .iter()
             .map(|address| Client::new(*address, REQUEST_TIMEOUT))
             .collect();
         Self {
             at: instance as usize,
-            world,
+            shared,
             instance,
-            habit,
-            dice,
+            kind,
+            rng,
             clients,
             request: Vec::new(),
         }
@@ -235,29 +235,29 @@ impl HttpClient {
         let mut counted = false;
         'registered: loop {
             let keeper = self.register().await;
-            let mut beats_left = heartbeat_count(&mut self.dice);
+            let mut beats_left = heartbeat_count(&mut self.rng);
             loop {
-                if self.world.is_settling() {
-                    count_as_settled(&self.world, &mut counted);
+                if self.shared.is_settling() {
+                    count_as_settled(&self.shared, &mut counted);
                 }
-                sleep(heartbeat_interval(&mut self.dice)).await;
+                sleep(heartbeat_interval(&mut self.rng)).await;
                 if !self.heartbeat(keeper).await {
                     continue 'registered;
                 }
                 beats_left = beats_left.saturating_sub(1);
-                if beats_left > 0 || self.world.is_settling() {
+                if beats_left > 0 || self.shared.is_settling() {
                     continue;
                 }
-                beats_left = heartbeat_count(&mut self.dice);
-                match ClientAction::choose_random(&mut self.dice, self.habit) {
+                beats_left = heartbeat_count(&mut self.rng);
+                match ClientAction::choose_random(&mut self.rng, self.kind) {
                     ClientAction::Stay | ClientAction::Move => continue,
                     ClientAction::Deregister => self.deregister(keeper).await,
                     ClientAction::Die => {
-                        self.record_end(keeper, EndReason::Died, self.world.log.now(), None, self.at)
+                        self.record_end(keeper, EndReason::Died, self.shared.log.now(), None, self.at)
                     }
                 }
-                if !stay_unregistered(&self.world, &mut self.dice).await {
-                    count_as_settled(&self.world, &mut counted);
+                if !stay_unregistered(&self.shared, &mut self.rng).await {
+                    count_as_settled(&self.shared, &mut counted);
                     return;
                 }
                 continue 'registered;
@@ -266,18 +266,18 @@ impl HttpClient {
     }
 
     async fn register(&mut self) -> u32 {
-        let (service_number, expires) = (self.instance % SERVICES, self.habit.heartbeat_timeout());
+        let (service_number, expires) = (self.instance % SERVICES, self.kind.heartbeat_timeout());
         let node = self.choose_node();
         let expires_us = Micros::try_from(expires.as_micros()).unwrap_or(30 * SECOND);
-        let keeper = self.world.log.begin_registration(
+        let keeper = self.shared.log.begin_registration(
             self.instance,
             service_number,
             ClientProtocol::Http,
             node,
             expires_us,
         );
-        let metadata = match self.habit {
-            ClientKind::Mortal => format!(
+        let metadata = match self.kind {
+            ClientKind::Crashing => format!(
                 "{{\"{REGISTRATION_ID_KEY}\":\"{keeper}\",\"preserved.heart.beat.interval\":\"1000\",\
                  \"preserved.heart.beat.timeout\":\"{}\",\"preserved.ip.delete.timeout\":\"{}\"}}",
                 expires.as_millis() / 2,
@@ -288,8 +288,8 @@ impl HttpClient {
         let tried = self
             .try_all_nodes(RequestKind::Register, &metadata, |body| body == "ok")
             .await;
-        let answered = self.world.log.now();
-        self.world.log.update_registration(keeper, |life| {
+        let answered = self.shared.log.now();
+        self.shared.log.update_registration(keeper, |life| {
             life.acknowledged = Some(answered);
             life.node = tried.node;
         });
@@ -304,8 +304,8 @@ impl HttpClient {
         };
         let tried = self.try_all_nodes(RequestKind::Beat, "", right).await;
         if loadtest::naming::heartbeat_code(tried.body.as_bytes()) == Some(10200) {
-            let answered = self.world.log.now();
-            self.world.log.update_registration(keeper, |life| {
+            let answered = self.shared.log.now();
+            self.shared.log.update_registration(keeper, |life| {
                 life.kept.push(tried.sent);
                 life.answered = Some(answered);
             });
@@ -316,13 +316,13 @@ impl HttpClient {
     }
 
     async fn deregister(&mut self, keeper: u32) {
-        let asked = self.world.log.now();
+        let asked = self.shared.log.now();
         // Record this before sending the request: from then on, no node is required to list the instance.
         self.record_end(keeper, EndReason::Deregistered, asked, None, self.at);
         let tried = self
             .try_all_nodes(RequestKind::Deregister, "", |body| body == "ok")
             .await;
-        let acknowledged = Some(self.world.log.now());
+        let acknowledged = Some(self.shared.log.now());
         self.record_end(keeper, EndReason::Deregistered, asked, acknowledged, tried.node);
     }
 
@@ -334,7 +334,7 @@ impl HttpClient {
         acknowledged: Option<Micros>,
         node: usize,
     ) {
-        self.world.log.update_registration(keeper, |life| {
+        self.shared.log.update_registration(keeper, |life| {
             life.end = Some(RegistrationEnd {
                 how,
                 asked,
@@ -346,8 +346,8 @@ impl HttpClient {
 
     /// Returns the index of the node for a request: the same as before, or a different one each time.
     fn choose_node(&mut self) -> usize {
-        if self.habit != ClientKind::Bound {
-            self.at = self.dice.next_below(self.clients.len());
+        if self.kind != ClientKind::Bound {
+            self.at = self.rng.next_below(self.clients.len());
         }
         self.at % self.clients.len()
     }
@@ -361,28 +361,28 @@ impl HttpClient {
     ) -> AttemptResult {
         let mut node = self.choose_node();
         loop {
-            let sent = self.world.log.now();
+            let sent = self.shared.log.now();
             let connections = self.clients[node].connection_count();
             let outcome = self.send(node, what, metadata).await;
             // An idle connection may have been closed in the meantime. HTTP libraries then retry on a new one.
             let was_idle = self.clients[node].connection_count() == connections
                 && matches!(outcome, Outcome::Unknown(_))
-                && self.world.log.now() - sent < SECOND;
+                && self.shared.log.now() - sent < SECOND;
             let (tried, wrong, in_doubt) = match outcome {
                 Outcome::Done(Reply { status: 200, body }) if is_right(&body) => (Some(body), None, false),
                 Outcome::Done(Reply { status, body }) => {
                     (None, Some(format!("{status} {body}")), status != 503)
                 }
-                Outcome::Refused(why) => (None, Some(why), false),
-                Outcome::Unknown(why) => (None, Some(why), true),
+                Outcome::Refused(reason) => (None, Some(reason), false),
+                Outcome::Unknown(reason) => (None, Some(reason), true),
             };
             if in_doubt {
-                self.world.record_unknown_outcome(self.instance);
+                self.shared.record_unknown_outcome(self.instance);
             }
             if was_idle {
                 continue;
             }
-            self.world
+            self.shared
                 .record_request(node, what, ClientProtocol::Http, sent, wrong);
             if let Some(body) = tried {
                 return AttemptResult { node, sent, body };
@@ -401,7 +401,7 @@ impl HttpClient {
             instance: self.instance,
             metadata,
         };
-        let authority = self.world.addresses[node].to_string();
+        let authority = self.shared.addresses[node].to_string();
         match what {
             RequestKind::Register => registration.register(&mut self.request, &authority),
             RequestKind::Deregister => registration.deregister(&mut self.request, &authority),

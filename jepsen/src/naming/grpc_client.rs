@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use loadtest::grpc::{CallError, Sdk, grpc_address, ignore_pushes, parse_success};
+use loadtest::grpc::{CallError, SdkClient, grpc_address, ignore_pushes, parse_success};
 use loadtest::naming::{DEREGISTER, REGISTER, Registration};
 use proto::nacos::naming::InstanceResponse;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
@@ -26,26 +26,26 @@ const CONNECTION_OVERLAP: Duration = Duration::from_millis(500);
 
 /// A connection with a registered client.
 struct RegisteredConnection {
-    sdk: Sdk,
+    sdk: SdkClient,
     node: usize,
-    keeper: u32,
+    registration_id: u32,
 }
 
 /// A client that uses gRPC.
 pub(super) struct GrpcClient {
-    world: Arc<SharedState>,
+    shared: Arc<SharedState>,
     instance: u32,
-    dice: SeededRng,
+    rng: SeededRng,
     at: usize,
 }
 
 impl GrpcClient {
-    pub(super) fn new(world: Arc<SharedState>, instance: u32, dice: SeededRng) -> Self {
+    pub(super) fn new(shared: Arc<SharedState>, instance: u32, rng: SeededRng) -> Self {
         Self {
             at: instance as usize,
-            world,
+            shared,
             instance,
-            dice,
+            rng,
         }
     }
 
@@ -53,17 +53,17 @@ impl GrpcClient {
         let mut counted = false;
         'away: loop {
             let mut held = self.register_on_any_node().await;
-            let mut beats_left = heartbeat_count(&mut self.dice);
+            let mut beats_left = heartbeat_count(&mut self.rng);
             loop {
-                if self.world.is_settling() {
-                    count_as_settled(&self.world, &mut counted);
+                if self.shared.is_settling() {
+                    count_as_settled(&self.shared, &mut counted);
                 }
-                sleep(heartbeat_interval(&mut self.dice)).await;
+                sleep(heartbeat_interval(&mut self.rng)).await;
                 if !self.is_alive(&mut held).await {
                     self.record_end(
-                        held.keeper,
+                        held.registration_id,
                         EndReason::Broken,
-                        self.world.log.now(),
+                        self.shared.log.now(),
                         None,
                         held.node,
                     );
@@ -72,19 +72,19 @@ impl GrpcClient {
                     continue;
                 }
                 beats_left = beats_left.saturating_sub(1);
-                if beats_left > 0 || self.world.is_settling() {
+                if beats_left > 0 || self.shared.is_settling() {
                     continue;
                 }
-                beats_left = heartbeat_count(&mut self.dice);
-                match ClientAction::choose_random(&mut self.dice, ClientKind::Connected) {
+                beats_left = heartbeat_count(&mut self.rng);
+                match ClientAction::choose_random(&mut self.rng, ClientKind::Connected) {
                     ClientAction::Stay => continue,
                     ClientAction::Move => {
                         let new = self.register_on_any_node().await;
                         sleep(CONNECTION_OVERLAP).await;
                         self.record_end(
-                            held.keeper,
+                            held.registration_id,
                             EndReason::Moved,
-                            self.world.log.now(),
+                            self.shared.log.now(),
                             None,
                             held.node,
                         );
@@ -94,17 +94,17 @@ impl GrpcClient {
                     ClientAction::Deregister => self.deregister(held).await,
                     ClientAction::Die => {
                         self.record_end(
-                            held.keeper,
+                            held.registration_id,
                             EndReason::Died,
-                            self.world.log.now(),
+                            self.shared.log.now(),
                             None,
                             held.node,
                         );
                         drop(held);
                     }
                 }
-                if !stay_unregistered(&self.world, &mut self.dice).await {
-                    count_as_settled(&self.world, &mut counted);
+                if !stay_unregistered(&self.shared, &mut self.rng).await {
+                    count_as_settled(&self.shared, &mut counted);
                     return;
                 }
                 continue 'away;
@@ -114,8 +114,8 @@ impl GrpcClient {
 
     /// Connects to another node and registers the instance there. Tries the nodes in turn until this succeeds.
     async fn register_on_any_node(&mut self) -> RegisteredConnection {
-        let nodes = self.world.addresses.len();
-        self.at = (self.at + 1 + self.dice.next_below(nodes)) % nodes;
+        let nodes = self.shared.addresses.len();
+        self.at = (self.at + 1 + self.rng.next_below(nodes)) % nodes;
         loop {
             if let Some(held) = self.register_on_node(self.at).await {
                 return held;
@@ -126,62 +126,62 @@ impl GrpcClient {
     }
 
     async fn register_on_node(&mut self, node: usize) -> Option<RegisteredConnection> {
-        let sent = self.world.log.now();
+        let sent = self.shared.log.now();
         let opened = timeout(
             REQUEST_TIMEOUT,
-            Sdk::open(grpc_address(self.world.addresses[node]), ignore_pushes()),
+            SdkClient::open(grpc_address(self.shared.addresses[node]), ignore_pushes()),
         )
         .await;
         let mut sdk = match flatten_result(opened) {
             Ok(sdk) => sdk,
-            Err(why) => {
-                let wrong = Some(format!("cannot connect: {why}"));
-                self.world
+            Err(reason) => {
+                let wrong = Some(format!("cannot connect: {reason}"));
+                self.shared
                     .record_request(node, RequestKind::Register, ClientProtocol::Grpc, sent, wrong);
                 return None;
             }
         };
         let number = self.instance % SERVICES;
-        let keeper =
-            self.world
+        let registration_id =
+            self.shared
                 .log
                 .begin_registration(self.instance, number, ClientProtocol::Grpc, node, 30 * SECOND);
-        let sent = self.world.log.now();
-        match self.send_instance_request(&mut sdk, REGISTER, keeper).await {
+        let sent = self.shared.log.now();
+        match self.send_instance_request(&mut sdk, REGISTER, registration_id).await {
             Ok(()) => {
-                self.world
+                self.shared
                     .record_request(node, RequestKind::Register, ClientProtocol::Grpc, sent, None);
-                let acknowledged = Some(self.world.log.now());
-                self.world
+                let acknowledged = Some(self.shared.log.now());
+                self.shared
                     .log
-                    .update_registration(keeper, |life| life.acknowledged = acknowledged);
-                Some(RegisteredConnection { sdk, node, keeper })
+                    .update_registration(registration_id, |life| life.acknowledged = acknowledged);
+                Some(RegisteredConnection { sdk, node, registration_id })
             }
-            Err(why) => {
+            Err(reason) => {
                 // The request may still be applied until the server detects that the connection is closed.
-                self.world.record_unknown_outcome(self.instance);
-                self.record_end(keeper, EndReason::Broken, sent, None, node);
-                self.world
-                    .record_request(node, RequestKind::Register, ClientProtocol::Grpc, sent, Some(why));
+                self.shared.record_unknown_outcome(self.instance);
+                self.record_end(registration_id, EndReason::Broken, sent, None, node);
+                self.shared
+                    .record_request(node, RequestKind::Register, ClientProtocol::Grpc, sent, Some(reason));
                 None
             }
         }
     }
 
     async fn is_alive(&self, held: &mut RegisteredConnection) -> bool {
-        let sent = self.world.log.now();
-        let answer = timeout(
+        let sent = self.shared.log.now();
+        let response = timeout(
             REQUEST_TIMEOUT,
             held.sdk.send_request(&HealthCheckRequest::default()),
         )
         .await;
-        let checked = flatten_result(answer).and_then(|answer| {
-            parse_success::<HealthCheckResponse<'_>>(&answer)
+        let checked = flatten_result(response).and_then(|response| {
+            parse_success::<HealthCheckResponse<'_>>(&response)
                 .map(|_| ())
                 .map_err(|error| error.to_string())
         });
         let is_alive = checked.is_ok() && held.sdk.is_usable();
-        self.world.record_request(
+        self.shared.record_request(
             held.node,
             RequestKind::Beat,
             ClientProtocol::Grpc,
@@ -192,14 +192,14 @@ impl GrpcClient {
     }
 
     async fn deregister(&mut self, mut held: RegisteredConnection) {
-        let asked = self.world.log.now();
+        let asked = self.shared.log.now();
         // Record this before sending the request: from then on, no node is required to list the instance.
-        self.record_end(held.keeper, EndReason::Deregistered, asked, None, held.node);
+        self.record_end(held.registration_id, EndReason::Deregistered, asked, None, held.node);
         let outcome = self
-            .send_instance_request(&mut held.sdk, DEREGISTER, held.keeper)
+            .send_instance_request(&mut held.sdk, DEREGISTER, held.registration_id)
             .await;
-        let acknowledged = outcome.is_ok().then(|| self.world.log.now());
-        self.world.record_request(
+        let acknowledged = outcome.is_ok().then(|| self.shared.log.now());
+        self.shared.record_request(
             held.node,
             RequestKind::Deregister,
             ClientProtocol::Grpc,
@@ -207,19 +207,19 @@ impl GrpcClient {
             outcome.err(),
         );
         if acknowledged.is_none() {
-            self.world.record_unknown_outcome(self.instance);
+            self.shared.record_unknown_outcome(self.instance);
         }
         // An unacknowledged deregistration is recorded as a client crash.
         let how = match acknowledged {
             Some(_) => EndReason::Deregistered,
             None => EndReason::Died,
         };
-        self.record_end(held.keeper, how, asked, acknowledged, held.node);
+        self.record_end(held.registration_id, how, asked, acknowledged, held.node);
     }
 
     async fn send_instance_request(
         &self,
-        sdk: &mut Sdk,
+        sdk: &mut SdkClient,
         kind: &'static str,
         keeper: u32,
     ) -> Result<(), String> {
@@ -229,9 +229,9 @@ impl GrpcClient {
             instance: self.instance,
             metadata: "",
         };
-        let request = registration.message(kind, &[(REGISTRATION_ID_KEY, &keeper)]);
-        let answer = flatten_result(timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await)?;
-        parse_success::<InstanceResponse<'_>>(&answer)
+        let request = registration.grpc_request(kind, &[(REGISTRATION_ID_KEY, &keeper)]);
+        let response = flatten_result(timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await)?;
+        parse_success::<InstanceResponse<'_>>(&response)
             .map(|_| ())
             .map_err(|error| error.to_string())
     }
@@ -244,7 +244,7 @@ impl GrpcClient {
         acknowledged: Option<Micros>,
         node: usize,
     ) {
-        self.world.log.update_registration(keeper, |life| {
+        self.shared.log.update_registration(keeper, |life| {
             life.end = Some(RegistrationEnd {
                 how,
                 asked,

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{PushHandler, Sdk, grpc_address, parse_success};
+use loadtest::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
 use loadtest::naming::{GROUP, InstanceList, instance_number, list_request};
 use proto::nacos::naming::{
     NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
@@ -85,10 +85,10 @@ pub async fn list_once(
     let reply = match outcome {
         Outcome::Done(Reply { status: 200, body }) => Ok(body),
         Outcome::Done(Reply { status, body }) => Err(format!("{status} {body}")),
-        Outcome::Refused(why) | Outcome::Unknown(why) => Err(why),
+        Outcome::Refused(reason) | Outcome::Unknown(reason) => Err(reason),
     };
     let found = reply.and_then(|body| {
-        let listed = InstanceList::read(body.as_bytes()).map_err(|error| format!("{error}: {body}"))?;
+        let listed = InstanceList::parse(body.as_bytes()).map_err(|error| format!("{error}: {body}"))?;
         Ok((listed_instances(&listed), listed.last_ref_time))
     });
     world.record_request(
@@ -138,7 +138,7 @@ async fn subscribe(
     node: usize,
     connection: u32,
     reported: &SubscriberLists,
-) -> anyhow::Result<Sdk> {
+) -> anyhow::Result<SdkClient> {
     let (log, board) = (Arc::clone(world), Arc::clone(reported));
     let on_push: PushHandler = Arc::new(move |push: &Payload| {
         if push.type_name() != NotifySubscriberRequest::TYPE {
@@ -155,7 +155,7 @@ async fn subscribe(
         .retain(|(of, _), _| *of != node);
     let mut sdk = timeout(
         REQUEST_TIMEOUT,
-        Sdk::open(grpc_address(world.addresses[node]), on_push),
+        SdkClient::open(grpc_address(world.addresses[node]), on_push),
     )
     .await??;
     for number in 0..SERVICES {
@@ -167,10 +167,10 @@ async fn subscribe(
             ..Default::default()
         };
         // A push can arrive before the response. In that case the push is newer.
-        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
-        let answer: SubscribeServiceResponse<'_> = parse_success(&answer)?;
+        let response = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
+        let response: SubscribeServiceResponse<'_> = parse_success(&response)?;
         let mut board = reported.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(info) = answer.service_info {
+        if let Some(info) = response.service_info {
             board
                 .entry((node, number))
                 .or_insert_with(|| listed_instances(&InstanceList::from_service_info(info)));

@@ -174,16 +174,16 @@ pub struct RunRecord {
 /// A record shared by many tasks.
 #[derive(Debug)]
 pub struct SharedRunRecord {
-    begun: Instant,
+    started: Instant,
     record: Mutex<RunRecord>,
 }
 
 impl SharedRunRecord {
     /// Creates an empty record with the same start time as the fault history.
     #[must_use]
-    pub fn begin(begun: Instant) -> Self {
+    pub fn begin(started: Instant) -> Self {
         Self {
-            begun,
+            started,
             record: Mutex::default(),
         }
     }
@@ -191,7 +191,7 @@ impl SharedRunRecord {
     /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Micros {
-        u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
+        u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
     fn lock_record(&self) -> MutexGuard<'_, RunRecord> {
@@ -284,7 +284,7 @@ pub struct FaultPeriods(Vec<FaultPeriod>);
 
 #[derive(Debug, Clone, Copy)]
 struct FaultPeriod {
-    what: Outage,
+    outage: Outage,
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
@@ -297,10 +297,10 @@ impl FaultPeriods {
     #[must_use]
     pub fn new(faults: &[FaultSpan], seen: &[ObservedList]) -> Self {
         let ready = |node: usize, to: Micros| {
-            let answers = seen
+            let responses = seen
                 .iter()
                 .filter(|seen| seen.node == node && seen.via == ListSource::List && seen.asked >= to);
-            answers
+            responses
                 .map(|seen| seen.answered)
                 .min()
                 .unwrap_or(Micros::MAX)
@@ -308,7 +308,7 @@ impl FaultPeriods {
         };
         let each = faults.iter().flat_map(|fault| {
             fault.broken.iter().map(|what| FaultPeriod {
-                what: *what,
+                outage: *what,
                 from: fault.from,
                 to: fault.to,
                 ready: match what {
@@ -325,13 +325,13 @@ impl FaultPeriods {
     pub fn was_dead(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0
             .iter()
-            .any(|one| one.what == Outage::Dead(node) && one.from <= to && one.to >= from)
+            .any(|one| one.outage == Outage::Dead(node) && one.from <= to && one.to >= from)
     }
 
     /// True if any node was dead at any time from `from` to `to`.
     #[must_use]
     pub fn was_any_node_dead(&self, from: Micros, to: Micros) -> bool {
-        let dead = |one: &&FaultPeriod| matches!(one.what, Outage::Dead(_));
+        let dead = |one: &&FaultPeriod| matches!(one.outage, Outage::Dead(_));
         self.0
             .iter()
             .filter(dead)
@@ -340,7 +340,7 @@ impl FaultPeriods {
 
     /// Returns the crash time and the restart time for each crash of the node.
     pub fn crash_and_restart_times(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
-        let of_it = self.0.iter().filter(move |one| one.what == Outage::Dead(node));
+        let of_it = self.0.iter().filter(move |one| one.outage == Outage::Dead(node));
         of_it.map(|one| (one.from, one.to))
     }
 
@@ -348,7 +348,7 @@ impl FaultPeriods {
     #[must_use]
     pub fn was_unavailable(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0.iter().any(|one| {
-            let it = one.what == Outage::Dead(node) || one.what == Outage::Paused(node);
+            let it = one.outage == Outage::Dead(node) || one.outage == Outage::Paused(node);
             it && one.from <= to && one.ready >= from
         })
     }
@@ -376,7 +376,7 @@ impl FaultPeriods {
         let all_the_time = |wanted: Outage| {
             self.0
                 .iter()
-                .any(|one| one.what == wanted && one.from <= from && one.to >= to)
+                .any(|one| one.outage == wanted && one.from <= from && one.to >= to)
         };
         (0..nodes)
             .filter(|other| *other != node)
@@ -396,7 +396,7 @@ mod tests {
             from: from * SECOND,
             to: to * SECOND,
         };
-        let answer = ObservedList {
+        let response = ObservedList {
             node: 1,
             service: 0,
             via: ListSource::List,
@@ -410,7 +410,7 @@ mod tests {
             fault(vec![Outage::Cut(0, 2), Outage::Cut(2, 0)], 3, 5),
             fault(vec![Outage::Dead(1)], 20, 21),
         ];
-        let problems = FaultPeriods::new(&faults, &[answer]);
+        let problems = FaultPeriods::new(&faults, &[response]);
         assert_eq!(problems.next_fault_free_start(0, SECOND), 0);
         assert_eq!(problems.next_fault_free_start(SECOND, 5 * SECOND), 5 * SECOND + 1);
         assert_eq!(

@@ -16,11 +16,11 @@ const HISTORY_MAX: usize = 100;
 /// does not get a larger budget.
 #[derive(Debug, Default)]
 pub struct Budget {
-    configs: BTreeMap<String, Sizes>,
+    configs: BTreeMap<String, ConfigSizes>,
 }
 
 #[derive(Debug, Default)]
-struct Sizes {
+struct ConfigSizes {
     live: u64,
     /// Day and content size of each change, oldest first.
     history: VecDeque<(u32, u64)>,

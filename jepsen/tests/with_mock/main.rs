@@ -169,8 +169,8 @@ async fn run_upgrade(bug: &str) -> Report {
         writers: 4,
         clients: 0,
         rate: 100.0,
-        between: Duration::from_millis(200),
-        patience: if bug == "right" { 10 } else { 1 },
+        interval: Duration::from_millis(200),
+        timeout_multiplier: if bug == "right" { 10 } else { 1 },
     };
     upgrade::run(&mock_binary_path(&scratch, bug), &scratch, &plan)
         .await
@@ -257,7 +257,7 @@ fn load_plan(port: u16, rate: Option<f64>, duration: Duration, pids: Vec<u32>) -
     Plan {
         name: "mock".into(),
         addresses: vec![format!("127.0.0.1:{port}")],
-        work: Workload::Write,
+        workload: Workload::Write,
         connections: 4,
         duration,
         warm_up: WARM_UP,

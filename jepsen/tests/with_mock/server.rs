@@ -116,13 +116,13 @@ impl Mock {
         let mut writer = stream;
         while let Some((method, target, body)) = read_request(&mut reader) {
             let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-            let parameters = parse(&format!("{query}&{body}"));
-            let (status, answer) = match path.strip_suffix("/listener") {
+            let parameters = parse_form(&format!("{query}&{body}"));
+            let (status, response) = match path.strip_suffix("/listener") {
                 Some(_) => self.listen(&parameters),
                 None => self.handle_request(&method, path, &parameters),
             };
-            let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", answer.len());
-            if writer.write_all(format!("{head}{answer}").as_bytes()).is_err() {
+            let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", response.len());
+            if writer.write_all(format!("{head}{response}").as_bytes()).is_err() {
                 return;
             }
         }
@@ -330,14 +330,14 @@ fn read_request(reader: &mut BufReader<TcpStream>) -> Option<(String, String, St
     Some((method, target, String::from_utf8(body).ok()?))
 }
 
-fn parse(form: &str) -> HashMap<String, String> {
+fn parse_form(form: &str) -> HashMap<String, String> {
     form.split('&')
         .filter_map(|pair| pair.split_once('='))
-        .map(|(name, value)| (decode(name), decode(value)))
+        .map(|(name, value)| (percent_decode(name), percent_decode(value)))
         .collect()
 }
 
-fn decode(text: &str) -> String {
+fn percent_decode(text: &str) -> String {
     let mut bytes = text.bytes();
     let mut out = Vec::new();
     while let Some(byte) = bytes.next() {

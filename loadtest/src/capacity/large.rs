@@ -12,11 +12,11 @@ use proto::nacos::naming::NotifySubscriberRequest;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CapacityPlan, LabelledResults, REQUEST_TIMEOUT, for_each_client, mib, register, send_request,
-    subscription,
+    CapacityPlan, LabelledResults, REQUEST_TIMEOUT, for_each_client, bytes_to_mib, register, send_request,
+    subscribe_request,
 };
 use crate::content::SeededRng;
-use crate::grpc::{ClientOptions, PushHandler, Sdk, parse_success};
+use crate::grpc::{ClientOptions, PushHandler, SdkClient, parse_success};
 use crate::naming::GROUP;
 
 const SERVICE: &str = "wide";
@@ -30,9 +30,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Registers one more instance in a service with many instances and many subscribers.
 pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
     let count = plan.scale_count(10_000);
-    let instances = plan.each.unwrap_or(count).clamp(1, 10_000);
+    let instances = plan.items_per_owner.unwrap_or(count).clamp(1, 10_000);
     let described = "m".repeat(plan.metadata_bytes);
-    let (mut provider, mut newcomer) = (plan.open().await?, plan.open().await?);
+    let (mut provider, mut newcomer) = (plan.open_client().await?, plan.open_client().await?);
     register(&mut provider, SERVICE, 0..instances, &described).await?;
 
     let (complete, list_bytes) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
@@ -46,8 +46,8 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
     });
     let mut clients = Vec::new();
     for number in 0..count {
-        let skims = number % VERIFY_ONE_IN != 0;
-        let on_push = if skims {
+        let skips_decompression = number % VERIFY_ONE_IN != 0;
+        let on_push = if skips_decompression {
             crate::grpc::ignore_pushes()
         } else {
             Arc::clone(&check)
@@ -55,7 +55,7 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
         clients.push(
             plan.open_with_options(
                 ClientOptions {
-                    skims,
+                    skips_decompression,
                     ..plan.client_options()
                 },
                 on_push,
@@ -64,13 +64,13 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
         );
     }
     for_each_client(&mut clients, async |_, sdk| {
-        sdk.send_and_count_bytes(&subscription(SERVICE)).await?;
+        sdk.send_and_count_bytes(&subscribe_request(SERVICE)).await?;
         // A client that identifies as the Java SDK also receives the list as a push.
         wait_until("the first push", || sdk.push_stats().0 >= 1).await
     })
     .await?;
 
-    let pushed_bytes = |clients: &[Sdk]| clients.iter().map(|sdk| sdk.push_stats().1).sum::<u64>();
+    let pushed_bytes = |clients: &[SdkClient]| clients.iter().map(|sdk| sdk.push_stats().1).sum::<u64>();
     let (before, started) = (pushed_bytes(&clients), Instant::now());
     register(&mut newcomer, SERVICE, instances..instances + 1, &described).await?;
     wait_until("the change to reach all subscribers", || {
@@ -97,7 +97,7 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
 
 /// Many clients read a large config concurrently, while another one repeatedly reads a small config.
 pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
-    let (mut other, content) = (plan.open().await?, random_properties(CONFIG_BYTES));
+    let (mut other, content) = (plan.open_client().await?, random_properties(CONFIG_BYTES));
     for (data_id, content) in [("large", &*content), ("small", "a=1")] {
         let publish = ConfigPublishRequest {
             data_id: data_id.into(),
@@ -107,8 +107,8 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
         };
         parse_success::<ConfigPublishResponse<'_>>(&send_request(&mut other, &publish).await?)?;
     }
-    let mut readers = plan.open_many(plan.scale_count(200)).await?;
-    let (before, large, is_over) = (plan.usage()?, query("large"), AtomicBool::new(false));
+    let mut readers = plan.open_clients(plan.scale_count(200)).await?;
+    let (before, large, is_over) = (plan.usage()?, config_query_request("large"), AtomicBool::new(false));
     let reading = async {
         let sizes = try_join_all(readers.iter_mut().map(|sdk| sdk.send_and_count_bytes(&large))).await;
         is_over.store(true, Relaxed);
@@ -118,7 +118,7 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
         let (mut longest, mut rss_bytes) = (Duration::ZERO, 0);
         while !is_over.load(Relaxed) {
             let started = Instant::now();
-            parse_success::<ConfigQueryResponse<'_>>(&send_request(&mut other, &query("small")).await?)?;
+            parse_success::<ConfigQueryResponse<'_>>(&send_request(&mut other, &config_query_request("small")).await?)?;
             longest = longest.max(started.elapsed());
             rss_bytes = rss_bytes.max(plan.usage()?.rss_bytes);
             sleep(POLL_INTERVAL).await;
@@ -127,8 +127,8 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
     };
     let (sizes, watched) = tokio::join!(reading, watching);
     let (sizes, (longest, rss_bytes)) = (sizes?, watched?);
-    let answer = send_request(&mut other, &large).await?;
-    let read: ConfigQueryResponse<'_> = parse_success(&answer)?;
+    let response = send_request(&mut other, &large).await?;
+    let read: ConfigQueryResponse<'_> = parse_success(&response)?;
     anyhow::ensure!(
         read.content.as_deref() == Some(&*content),
         "the config has unexpected content"
@@ -141,12 +141,12 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
     Ok(vec![
         ("readers", sizes.len() as f64),
         ("MB sent", sizes.iter().sum::<usize>() as f64 / 1e6),
-        ("MiB of growth", mib(rss_bytes.saturating_sub(before.rss_bytes))),
+        ("MiB of growth", bytes_to_mib(rss_bytes.saturating_sub(before.rss_bytes))),
         ("ms for a small read at most", longest.as_secs_f64() * 1e3),
     ])
 }
 
-fn query(data_id: &str) -> ConfigQueryRequest<'_> {
+fn config_query_request(data_id: &str) -> ConfigQueryRequest<'_> {
     ConfigQueryRequest {
         data_id: data_id.into(),
         group: GROUP.into(),
@@ -156,9 +156,9 @@ fn query(data_id: &str) -> ConfigQueryRequest<'_> {
 
 /// Lines with random values, which can be compressed about as well as real configs.
 fn random_properties(bytes: usize) -> String {
-    let (mut dice, mut text) = (SeededRng::new(1), String::new());
+    let (mut rng, mut text) = (SeededRng::new(1), String::new());
     while text.len() < bytes {
-        let (rule, limit) = (dice.next_below(100_000), dice.next_below(1_000_000));
+        let (rule, limit) = (rng.next_below(100_000), rng.next_below(1_000_000));
         text += &format!("gateway.routes.rule-{rule}.requests-per-second={limit}\n");
     }
     text.truncate(bytes);

@@ -12,8 +12,8 @@ use super::{
     BYTES_PER_WATCH, CapacityPlan, Case, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT, WATCHING_CLIENTS,
     bytes_per_item, for_each_client, listen, register, send_request,
 };
-use crate::grpc::{Sdk, parse_success};
-use crate::metrics::metric;
+use crate::grpc::{SdkClient, parse_success};
+use crate::metrics::fetch_metric;
 use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
 
@@ -31,8 +31,8 @@ const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<LabelledResults> {
     let are_listeners = case == Case::Listeners;
     let count = plan.scale_count(WATCHING_CLIENTS);
-    let each = plan.each.unwrap_or(if are_listeners { 467 } else { 100 }).max(2);
-    let watch = async |client: usize, sdk: &mut Sdk, numbers: Range<usize>| {
+    let each = plan.items_per_owner.unwrap_or(if are_listeners { 467 } else { 100 }).max(2);
+    let watch = async |client: usize, sdk: &mut SdkClient, numbers: Range<usize>| {
         let owner = if plan.own_names { client } else { 0 };
         let names = numbers.map(|number| format!("application-{owner:05}-name-{number:05}.yaml"));
         if are_listeners {
@@ -44,7 +44,7 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
         Ok(())
     };
     let empty = plan.usage()?;
-    let mut clients = plan.open_many(count).await?;
+    let mut clients = plan.open_clients(count).await?;
     for_each_client(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
     sleep(SETTLE_DELAY).await;
     let connected = plan.usage()?;
@@ -54,7 +54,7 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
     .await?;
     sleep(SETTLE_DELAY).await;
     let full = plan.usage()?;
-    anyhow::ensure!(clients.iter().all(Sdk::is_usable), "the node closed a connection");
+    anyhow::ensure!(clients.iter().all(SdkClient::is_usable), "the node closed a connection");
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),
@@ -68,14 +68,14 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
 
 /// Measures instances, which are registered over a few connections.
 pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
-    let each = plan.each.unwrap_or(10).clamp(1, 10_000);
+    let each = plan.items_per_owner.unwrap_or(10).clamp(1, 10_000);
     let services = plan.scale_count(10_000_000).div_ceil(each);
     let connections = (services * each)
         .div_ceil(INSTANCES_PER_CONNECTION_MAX)
         .max(super::CONCURRENCY);
-    let mut clients = plan.open_many(connections).await?;
+    let mut clients = plan.open_clients(connections).await?;
     let (empty, described) = (plan.usage()?, "m".repeat(plan.metadata_bytes));
-    let (mut reader, count) = (plan.open().await?, services * each);
+    let (mut reader, count) = (plan.open_client().await?, services * each);
     let filling = async {
         for_each_client(&mut clients, async |client, sdk| {
             for service in (client..services).step_by(connections) {
@@ -92,12 +92,12 @@ pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<Lab
         Ok(())
     };
     let at_rest = max_read_latency_ms(&mut reader, resting).await?;
-    let (full, listed) = (plan.usage()?, listed_count(plan).await?);
+    let (full, listed) = (plan.usage()?, instance_count_metric(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
     // The node caches a response for each service, and later evicts it.
     let reading = for_each_client(&mut clients, async |client, sdk| {
         for service in (client..services).step_by(connections) {
-            query(sdk, service).await?;
+            query_service(sdk, service).await?;
         }
         Ok(())
     });
@@ -106,7 +106,7 @@ pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<Lab
     clients.pop();
     let leaving = async {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
-        while listed_count(plan).await? == listed {
+        while instance_count_metric(plan).await? == listed {
             anyhow::ensure!(
                 Instant::now() < deadline,
                 "the instances of a closed connection were not removed"
@@ -126,12 +126,12 @@ pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<Lab
     ])
 }
 
-async fn listed_count(plan: &CapacityPlan) -> anyhow::Result<f64> {
-    let listed = metric(plan.address, "rnacos_naming_instances").await;
+async fn instance_count_metric(plan: &CapacityPlan) -> anyhow::Result<f64> {
+    let listed = fetch_metric(plan.address, "rnacos_naming_instances").await;
     listed.context("the node has no metric rnacos_naming_instances")
 }
 
-async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
+async fn query_service(sdk: &mut SdkClient, service: usize) -> anyhow::Result<()> {
     let query = ServiceQueryRequest {
         service_name: format!("service-{service}").into(),
         group_name: GROUP.into(),
@@ -144,7 +144,7 @@ async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
 /// Repeatedly queries a list while some work runs. Returns the highest latency in milliseconds, which roughly bounds
 /// how long any registry lock was held.
 async fn max_read_latency_ms(
-    reader: &mut Sdk,
+    reader: &mut SdkClient,
     work: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<f64> {
     let is_over = Cell::new(false);
@@ -152,7 +152,7 @@ async fn max_read_latency_ms(
         let mut longest = Duration::ZERO;
         for service in (0..).take_while(|_| !is_over.get()) {
             let started = Instant::now();
-            query(reader, service).await?;
+            query_service(reader, service).await?;
             longest = longest.max(started.elapsed());
             sleep(READ_INTERVAL).await;
         }

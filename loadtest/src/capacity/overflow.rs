@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use super::{
-    CONCURRENCY, CapacityPlan, LabelledResults, for_each_client, listen, mib, register, send_request,
+    CONCURRENCY, CapacityPlan, LabelledResults, for_each_client, listen, bytes_to_mib, register, send_request,
 };
-use crate::grpc::{Sdk, parse_success};
-use crate::metrics::metric;
+use crate::grpc::{SdkClient, parse_success};
+use crate::metrics::fetch_metric;
 use crate::naming::fanout::subscribe;
 
 /// Number of listeners or instances per request.
@@ -38,7 +38,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> 
         },
     );
     figures.push(("listeners", (listeners.await? * BATCH_SIZE) as f64));
-    figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
+    figures.push(("MiB with them", bytes_to_mib(plan.usage()?.rss_bytes)));
     let subscriptions = fill_until_rejected(
         plan,
         &mut held,
@@ -47,56 +47,56 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> 
         async |sdk, request| subscribe(sdk, &format!("{padding}-{padding}-{request}")).await,
     );
     figures.push(("subscriptions", subscriptions.await? as f64));
-    figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
+    figures.push(("MiB with them", bytes_to_mib(plan.usage()?.rss_bytes)));
     let described = "m".repeat(plan.metadata_bytes);
     let instances = fill_until_rejected(plan, &mut held, 500, "instance limit", async |sdk, request| {
         register(sdk, &format!("service-{request}"), 0..BATCH_SIZE, &described).await
     });
     figures.push(("instances", (instances.await? * BATCH_SIZE) as f64));
-    figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
+    figures.push(("MiB with them", bytes_to_mib(plan.usage()?.rss_bytes)));
 
     let failure = loop {
         anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was rejected");
-        match plan.open_many(CONCURRENCY).await {
+        match plan.open_clients(CONCURRENCY).await {
             Ok(more) => held.extend(more),
             Err(error) => break error,
         }
     };
     figures.push(("connections", held.len() as f64));
-    let answer = send_request(&mut held[0], &HealthCheckRequest::default()).await?;
-    parse_success::<HealthCheckResponse<'_>>(&answer)?;
+    let response = send_request(&mut held[0], &HealthCheckRequest::default()).await?;
+    parse_success::<HealthCheckResponse<'_>>(&response)?;
     anyhow::ensure!(
-        held.iter().all(Sdk::is_usable),
+        held.iter().all(SdkClient::is_usable),
         "the node closed a connection that it had accepted"
     );
     // The metrics request needs a free file descriptor.
     held.pop();
-    let refused = metric(plan.address, "rnacos_grpc_connections_refused_total").await;
+    let rejected = fetch_metric(plan.address, "rnacos_grpc_connections_refused_total").await;
     anyhow::ensure!(
-        refused > Some(0.0),
+        rejected > Some(0.0),
         "the node reports no rejected connections: {failure:#}"
     );
     Ok(figures)
 }
 
-/// Opens clients, each of which sends `each` requests, until one is rejected with the message `refusal`. `send` gets a
+/// Opens clients, each of which sends `each` requests, until one is rejected with the message `rejection`. `send` gets a
 /// unique number for each request. Returns the number of accepted requests.
 async fn fill_until_rejected(
     plan: &CapacityPlan,
-    held: &mut Vec<Sdk>,
+    held: &mut Vec<SdkClient>,
     each: usize,
-    refusal: &str,
-    send: impl AsyncFn(&mut Sdk, usize) -> anyhow::Result<()>,
+    rejection: &str,
+    send: impl AsyncFn(&mut SdkClient, usize) -> anyhow::Result<()>,
 ) -> anyhow::Result<usize> {
     let (next, accepted) = (AtomicUsize::new(0), AtomicUsize::new(0));
     for _ in 0..ROUNDS_MAX {
-        let (mut clients, is_refused) = (plan.open_many(CONCURRENCY).await?, AtomicBool::new(false));
+        let (mut clients, is_refused) = (plan.open_clients(CONCURRENCY).await?, AtomicBool::new(false));
         let before = accepted.load(Relaxed);
         for_each_client(&mut clients, async |_, sdk| {
             for _ in 0..each {
                 match send(sdk, next.fetch_add(1, Relaxed)).await {
                     Ok(()) => accepted.fetch_add(1, Relaxed),
-                    Err(error) if format!("{error:#}").contains(refusal) => {
+                    Err(error) if format!("{error:#}").contains(rejection) => {
                         is_refused.store(true, Relaxed);
                         break;
                     }
@@ -113,5 +113,5 @@ async fn fill_until_rejected(
             return Ok(accepted.into_inner());
         }
     }
-    anyhow::bail!("no request was rejected with \"{refusal}\"")
+    anyhow::bail!("no request was rejected with \"{rejection}\"")
 }

@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::lists::{SERVICE_SIZE, ServiceView};
 use crate::content::SeededRng;
-use crate::figures::{histogram, record};
-use crate::grpc::{ClientOptions, PushHandler, Sdk, grpc_address, parse_success};
+use crate::figures::{histogram, record_latency};
+use crate::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
 use crate::lock_ignoring_poison;
 use crate::naming::fanout::{CHANGE_METADATA_KEY, register};
 use crate::naming::{GROUP, instance_number};
@@ -48,12 +48,12 @@ pub(super) struct SimulatedApplications {
     /// gRPC addresses.
     nodes: Vec<SocketAddr>,
     /// Index of the killed node; out of range if there is none.
-    lost: AtomicUsize,
+    killed_node: AtomicUsize,
     applications: Vec<Application>,
     /// Prefix of service and config names, so that they differ from those of an earlier run on the same server.
     prefix: String,
     starting: Semaphore,
-    tally: Mutex<PhaseStats>,
+    stats: Mutex<PhaseStats>,
 }
 
 struct Application {
@@ -64,7 +64,7 @@ struct Application {
     /// Index of the node on which the application has registered, subscribed and started listening.
     settled_at: Mutex<Option<usize>>,
     /// The application's subscriptions, by service number.
-    known: Mutex<BTreeMap<usize, ServiceView>>,
+    subscriptions: Mutex<BTreeMap<usize, ServiceView>>,
 }
 
 /// How an application received a list.
@@ -78,10 +78,10 @@ enum ListSource {
 pub(super) struct PhaseStats {
     pub(super) lists: u64,
     pub(super) pushed_lists: u64,
-    pub(super) short_lists: u64,
+    pub(super) incomplete_lists: u64,
     pub(super) delays: Histogram<u64>,
-    pub(super) refusals: u64,
-    pub(super) first_refusal: Option<String>,
+    pub(super) rejections: u64,
+    pub(super) first_rejection: Option<String>,
 }
 
 impl Default for PhaseStats {
@@ -89,10 +89,10 @@ impl Default for PhaseStats {
         Self {
             lists: 0,
             pushed_lists: 0,
-            short_lists: 0,
+            incomplete_lists: 0,
             delays: histogram(),
-            refusals: 0,
-            first_refusal: None,
+            rejections: 0,
+            first_rejection: None,
         }
     }
 }
@@ -100,22 +100,22 @@ impl Default for PhaseStats {
 impl SimulatedApplications {
     /// Creates the applications. `http` are the HTTP addresses of the nodes.
     pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
-        let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
+        let (services, mut rng) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
         let application = |_| {
             let mut known = BTreeMap::new();
             while known.len() < SUBSCRIPTIONS.min(services) {
-                known.insert(dice.next_below(services), ServiceView::default());
+                known.insert(rng.next_below(services), ServiceView::default());
             }
             Application {
                 version: Mutex::new((1, Instant::now())),
                 changed: Notify::new(),
                 settled_at: Mutex::default(),
-                known: Mutex::new(known),
+                subscriptions: Mutex::new(known),
             }
         };
         Self {
             nodes: http.iter().copied().map(grpc_address).collect(),
-            lost: AtomicUsize::new(usize::MAX),
+            killed_node: AtomicUsize::new(usize::MAX),
             applications: (0..applications).map(application).collect(),
             prefix: format!(
                 "company-{}-{}-",
@@ -123,7 +123,7 @@ impl SimulatedApplications {
                 RUN_COUNT.fetch_add(1, SeqCst)
             ),
             starting: Semaphore::new(STARTING_MAX),
-            tally: Mutex::default(),
+            stats: Mutex::default(),
         }
     }
 
@@ -138,7 +138,7 @@ impl SimulatedApplications {
     /// Marks a node as lost. Its failures no longer count as rejections, and applications connected to it count as not
     /// converged.
     pub(super) fn mark_node_lost(&self, node: usize) {
-        self.lost.store(node, SeqCst);
+        self.killed_node.store(node, SeqCst);
     }
 
     /// Returns the first application at or after `from` that is not connected, or has a wrong list.
@@ -151,8 +151,8 @@ impl SimulatedApplications {
         (from..self.applications.len()).find(|number| {
             let application = &self.applications[*number];
             let is_settled = lock_ignoring_poison(&application.settled_at)
-                .is_some_and(|node| node != self.lost.load(SeqCst));
-            let known = lock_ignoring_poison(&application.known);
+                .is_some_and(|node| node != self.killed_node.load(SeqCst));
+            let known = lock_ignoring_poison(&application.subscriptions);
             !is_settled
                 || !known
                     .iter()
@@ -162,7 +162,7 @@ impl SimulatedApplications {
 
     /// Returns the statistics since the last call.
     pub(super) fn take_stats(&self) -> PhaseStats {
-        std::mem::take(&mut lock_ignoring_poison(&self.tally))
+        std::mem::take(&mut lock_ignoring_poison(&self.stats))
     }
 
     fn service_name(&self, service: usize) -> String {
@@ -181,14 +181,14 @@ impl SimulatedApplications {
             Some((instance_number(&host.ip)? as usize, version))
         });
         let news = service.and_then(|service: usize| {
-            let mut known = lock_ignoring_poison(&self.applications[number].known);
+            let mut known = lock_ignoring_poison(&self.applications[number].subscriptions);
             Some(known.get_mut(&service)?.apply(service, list.last_ref_time, hosts))
         });
         let Some(news) = news else { return };
-        let mut tally = lock_ignoring_poison(&self.tally);
+        let mut tally = lock_ignoring_poison(&self.stats);
         tally.lists += 1;
         tally.pushed_lists += u64::from(source == ListSource::Push);
-        tally.short_lists += u64::from(news.is_short);
+        tally.incomplete_lists += u64::from(news.is_incomplete);
         for (changed, seen) in news.changed {
             // If an instance has changed again, only the time of the later change is known.
             if let Some((version, since)) = self
@@ -197,7 +197,7 @@ impl SimulatedApplications {
                 .map(|one| *lock_ignoring_poison(&one.version))
                 && version == seen
             {
-                record(&mut tally.delays, since.elapsed());
+                record_latency(&mut tally.delays, since.elapsed());
             }
         }
     }
@@ -210,11 +210,11 @@ pub(super) async fn run_application(company: Arc<SimulatedApplications>, number:
     loop {
         let Err(error) = run_on_node(&company, number, node).await;
         *lock_ignoring_poison(&company.applications[number].settled_at) = None;
-        if node != company.lost.load(SeqCst) {
+        if node != company.killed_node.load(SeqCst) {
             {
-                let mut tally = lock_ignoring_poison(&company.tally);
-                tally.refusals += 1;
-                tally.first_refusal.get_or_insert_with(|| format!("{error:#}"));
+                let mut tally = lock_ignoring_poison(&company.stats);
+                tally.rejections += 1;
+                tally.first_rejection.get_or_insert_with(|| format!("{error:#}"));
             }
             sleep(RETRY_DELAY).await;
         }
@@ -232,7 +232,7 @@ async fn run_on_node(
     let application = &company.applications[number];
     let mut sdk = {
         let _turn = company.starting.acquire().await?;
-        start(company, number, node).await?
+        start_application(company, number, node).await?
     };
     *lock_ignoring_poison(&application.settled_at) = Some(node);
     loop {
@@ -246,7 +246,7 @@ async fn run_on_node(
     }
 }
 
-async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize) -> anyhow::Result<Sdk> {
+async fn start_application(company: &Arc<SimulatedApplications>, number: usize, node: usize) -> anyhow::Result<SdkClient> {
     let reported = Arc::clone(company);
     let on_push: PushHandler = Arc::new(move |push| {
         if push.type_name() == NotifySubscriberRequest::TYPE
@@ -257,11 +257,11 @@ async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize)
     });
     let opened = timeout(
         REQUEST_TIMEOUT,
-        Sdk::open_with_options(ClientOptions::JAVA, company.nodes[node], on_push),
+        SdkClient::open_with_options(ClientOptions::JAVA, company.nodes[node], on_push),
     );
     let mut sdk = opened.await.context("connect")??;
     register_instance(company, number, &mut sdk).await?;
-    let services: Vec<usize> = lock_ignoring_poison(&company.applications[number].known)
+    let services: Vec<usize> = lock_ignoring_poison(&company.applications[number].subscriptions)
         .keys()
         .copied()
         .collect();
@@ -273,8 +273,8 @@ async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize)
             subscribe: true,
             ..Default::default()
         };
-        let answer = send_request(&mut sdk, &request).await?;
-        let list = parse_success::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
+        let response = send_request(&mut sdk, &request).await?;
+        let list = parse_success::<SubscribeServiceResponse<'_>>(&response)?.service_info;
         company.record_list(
             number,
             &list.context("the response contains no service")?,
@@ -299,7 +299,7 @@ async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize)
 async fn register_instance(
     company: &SimulatedApplications,
     number: usize,
-    sdk: &mut Sdk,
+    sdk: &mut SdkClient,
 ) -> anyhow::Result<()> {
     let version = lock_ignoring_poison(&company.applications[number].version)
         .0
@@ -308,7 +308,7 @@ async fn register_instance(
     register(sdk, &service, number as u32, &[(CHANGE_METADATA_KEY, &version)]).await
 }
 
-async fn send_request(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+async fn send_request(sdk: &mut SdkClient, request: &impl Message) -> anyhow::Result<Payload> {
     Ok(timeout(REQUEST_TIMEOUT, sdk.send_request(request))
         .await
         .context("request timed out")??)

@@ -17,7 +17,7 @@ pub(super) struct ServiceView {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ListDiff {
     /// True if the list is missing an instance that an earlier list had.
-    pub(super) is_short: bool,
+    pub(super) is_incomplete: bool,
     /// Applications whose known instance has a new version, with that version.
     pub(super) changed: Vec<(usize, u32)>,
 }
@@ -44,7 +44,7 @@ impl ServiceView {
             self.highest[place] = self.highest[place].max(version);
         }
         let mut both = self.versions.iter().zip(&self.highest);
-        news.is_short = both.any(|(now, highest)| *now == 0 && *highest > 0);
+        news.is_incomplete = both.any(|(now, highest)| *now == 0 && *highest > 0);
         news
     }
 
@@ -71,7 +71,7 @@ mod tests {
                     .find(|(of, _)| *of == application)
                     .map_or(0, |found| found.1)
             };
-            (news.is_short, news.changed, known.is_up_to_date(2, version_of))
+            (news.is_incomplete, news.changed, known.is_up_to_date(2, version_of))
         };
         assert_eq!(take(1, &[(20, 1)]), (false, vec![], false));
         assert_eq!(take(2, &[(20, 1), (21, 1)]), (false, vec![], false));

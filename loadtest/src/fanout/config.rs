@@ -12,16 +12,16 @@ use proto::nacos::config::{
 use tokio::time::timeout;
 
 use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
-use crate::run::{GROUP, resolve};
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::run::{GROUP, resolve_addresses};
 
 /// Measures the time from a config publish until each listener is notified.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
-    let http = resolve(&plan.addresses)?;
+    let http = resolve_addresses(&plan.addresses)?;
     wait_until_open(&http).await?;
     let config = Config {
         data_id: format!("load.fanout.{}", std::process::id()),
-        publisher: Sdk::open(grpc_address(http[0]), ignore_pushes()).await?,
+        publisher: SdkClient::open(grpc_address(http[0]), ignore_pushes()).await?,
     };
     measure(plan, &http, config).await
 }
@@ -29,7 +29,7 @@ pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
 /// The config, and the client that publishes it.
 struct Config {
     data_id: String,
-    publisher: Sdk,
+    publisher: SdkClient,
 }
 
 impl FanoutTarget for Config {
@@ -41,7 +41,7 @@ impl FanoutTarget for Config {
         config_push_matcher(self.data_id.clone())
     }
 
-    async fn join(&self, client: &mut Sdk) -> anyhow::Result<()> {
+    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()> {
         let listen = ConfigBatchListenRequest {
             config_listen_contexts: vec![ListenContext {
                 data_id: self.data_id.as_str().into(),
@@ -50,10 +50,10 @@ impl FanoutTarget for Config {
             }],
             ..Default::default()
         };
-        let answer = timeout(NOTIFICATION_TIMEOUT, client.send_request(&listen))
+        let response = timeout(NOTIFICATION_TIMEOUT, client.send_request(&listen))
             .await
             .context("listen")??;
-        parse_success::<ConfigChangeBatchListenResponse<'_>>(&answer)?;
+        parse_success::<ConfigChangeBatchListenResponse<'_>>(&response)?;
         Ok(())
     }
 
@@ -64,10 +64,10 @@ impl FanoutTarget for Config {
             content: format!("publish {number} of {}", self.data_id).into(),
             ..Default::default()
         };
-        let answer = timeout(NOTIFICATION_TIMEOUT, self.publisher.send_request(&request))
+        let response = timeout(NOTIFICATION_TIMEOUT, self.publisher.send_request(&request))
             .await
             .context("publish")??;
-        parse_success::<ConfigPublishResponse<'_>>(&answer)?;
+        parse_success::<ConfigPublishResponse<'_>>(&response)?;
         Ok(())
     }
 }
@@ -95,7 +95,7 @@ mod tests {
                 data_id: data_id.into(),
                 ..Default::default()
             };
-            Payload::decode(proto::nacos::payload(&push)).expect("a payload")
+            Payload::decode(proto::nacos::encode_payload(&push)).expect("a payload")
         };
         let tells = config_push_matcher("ours".to_owned());
         assert!(tells(&notify("ours"), 1));

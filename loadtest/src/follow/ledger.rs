@@ -14,9 +14,9 @@ const VISIBILITY_DEADLINE: Duration = Duration::from_secs(15);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RegistrySide {
     /// The local rnacos cluster.
-    Here,
+    Local,
     /// The remote registry that the cluster syncs with.
-    There,
+    Remote,
 }
 
 /// Statistics of the lists that readers of a registry received.
@@ -34,7 +34,7 @@ pub struct ListStats {
 
 /// The state of the applications, by instance number.
 #[derive(Debug)]
-pub(super) struct Ledger {
+pub(super) struct LivenessTracker {
     /// Number of instances of a service.
     per_service: u32,
     state: Mutex<State>,
@@ -44,21 +44,21 @@ pub(super) struct Ledger {
 struct State {
     /// Time since which each application has been running and registered; `None` while it is not running.
     alive: Vec<Option<Instant>>,
-    here: ListStats,
-    there: ListStats,
+    local: ListStats,
+    remote: ListStats,
     /// Lists from the remote registry are ignored while it restarts.
-    is_there_down: bool,
+    is_remote_down: bool,
 }
 
-impl Ledger {
-    pub(super) fn new(services: u32, per_service: u32) -> Ledger {
-        Ledger {
+impl LivenessTracker {
+    pub(super) fn new(services: u32, per_service: u32) -> LivenessTracker {
+        LivenessTracker {
             per_service,
             state: Mutex::new(State {
                 alive: vec![None; (services * per_service) as usize],
-                here: ListStats::default(),
-                there: ListStats::default(),
-                is_there_down: false,
+                local: ListStats::default(),
+                remote: ListStats::default(),
+                is_remote_down: false,
             }),
         }
     }
@@ -78,7 +78,7 @@ impl Ledger {
     }
 
     pub(super) fn set_remote_down(&self, is_down: bool) {
-        self.state().is_there_down = is_down;
+        self.state().is_remote_down = is_down;
     }
 
     /// The instances of a service that every list must have.
@@ -92,10 +92,10 @@ impl Ledger {
         all.filter(is_settled).collect()
     }
 
-    /// Checks a list. `required_instances` is the result of [`Ledger::required_instances`] from before the list was produced.
+    /// Checks a list. `required_instances` is the result of [`LivenessTracker::required_instances`] from before the list was produced.
     pub(super) fn check_list(&self, side: RegistrySide, service: u32, settled: &[u32], listed: &[u32]) {
         let mut state = self.state();
-        if side == RegistrySide::There && state.is_there_down {
+        if side == RegistrySide::Remote && state.is_remote_down {
             return;
         }
         let alive = settled.iter().filter(|one| state.alive[**one as usize].is_some());
@@ -106,8 +106,8 @@ impl Ledger {
             .copied()
             .collect();
         let found = match side {
-            RegistrySide::Here => &mut state.here,
-            RegistrySide::There => &mut state.there,
+            RegistrySide::Local => &mut state.local,
+            RegistrySide::Remote => &mut state.remote,
         };
         found.lists += 1;
         if missing.is_empty() {
@@ -123,7 +123,7 @@ impl Ledger {
     /// Returns the statistics of the local and the remote registry, in that order.
     pub(super) fn stats(&self) -> (ListStats, ListStats) {
         let state = self.state();
-        (state.here.clone(), state.there.clone())
+        (state.local.clone(), state.remote.clone())
     }
 }
 
@@ -133,17 +133,17 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_continuously_alive_instances_count_as_missing() {
-        let ledger = Ledger::new(2, 2);
+        let ledger = LivenessTracker::new(2, 2);
         ledger.record_registration(2);
         assert!(ledger.required_instances(1).is_empty(), "it is new");
         tokio::time::advance(VISIBILITY_DEADLINE).await;
         ledger.record_registration(3);
         let settled = ledger.required_instances(1);
         assert_eq!(settled, [2]);
-        ledger.check_list(RegistrySide::Here, 1, &settled, &[2]);
-        ledger.check_list(RegistrySide::Here, 1, &settled, &[3]);
+        ledger.check_list(RegistrySide::Local, 1, &settled, &[2]);
+        ledger.check_list(RegistrySide::Local, 1, &settled, &[3]);
         ledger.record_stop(2);
-        ledger.check_list(RegistrySide::Here, 1, &settled, &[]);
+        ledger.check_list(RegistrySide::Local, 1, &settled, &[]);
         let (here, there) = ledger.stats();
         assert_eq!((here.lists, here.incomplete, here.empty), (3, 1, 1));
         assert_eq!(there, ListStats::default());

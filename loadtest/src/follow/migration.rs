@@ -19,10 +19,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 pub use super::ledger::ListStats;
-use super::ledger::{Ledger, RegistrySide};
-use super::service;
-use super::sides::{GROUP, RegistryClient, Server};
-use crate::grpc::{PushHandler, Sdk, grpc_address, parse_success};
+use super::ledger::{LivenessTracker, RegistrySide};
+use super::service_name;
+use super::sides::{GROUP, RegistryClient, ServerBinary};
+use crate::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
 use crate::metrics::metrics_text;
 use crate::naming::InstanceList;
 use crate::naming::fanout::register;
@@ -110,19 +110,19 @@ impl MigrationResults {
 /// Where an application registers, and when it migrates.
 #[derive(Debug, Clone)]
 struct MigrationSchedule {
-    there: SocketAddr,
-    here: Vec<SocketAddr>,
+    remote: SocketAddr,
+    local: Vec<SocketAddr>,
     moves_at: Option<Instant>,
 }
 
 /// Starts all servers and applications, migrates the applications, and checks the lists that subscribers receive.
 pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     let scratch = ScratchDir::new(None, "loadtest-moving")?;
-    let r_nacos = Server {
+    let r_nacos = ServerBinary {
         path: plan.r_nacos.clone(),
         is_r_nacos: true,
     };
-    let ours = Server {
+    let ours = ServerBinary {
         path: plan.server.clone(),
         is_r_nacos: false,
     };
@@ -134,7 +134,7 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     };
     let here_at = here.iter().flat_map(|here| &here.addresses);
     let here_at: Vec<SocketAddr> = here_at.map(|at| at.parse()).collect::<Result<_, _>>()?;
-    let ledger = Arc::new(Ledger::new(plan.services, INSTANCES));
+    let ledger = Arc::new(LivenessTracker::new(plan.services, INSTANCES));
     let mut clients = JoinSet::new();
     let started = Instant::now();
     let half = plan.moves / 2;
@@ -146,8 +146,8 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
         let share = half.mul_f64(f64::from(instance / INSTANCES) / f64::from(plan.services));
         let from = if instance % INSTANCES == 0 { first } else { second };
         let route = MigrationSchedule {
-            there: there_at,
-            here: here_at.clone(),
+            remote: there_at,
+            local: here_at.clone(),
             moves_at: (!plan.is_alone).then_some(from + share),
         };
         clients.spawn(run_application(instance, route, Arc::clone(&ledger)));
@@ -156,14 +156,14 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
         RegistryClient::new(*first).start_sync(there_at).await?;
     }
     sleep_until(started + SETTLE_DELAY).await;
-    let sides = here_at.iter().map(|at| (RegistrySide::Here, *at));
-    for (side, at) in sides.chain([(RegistrySide::There, there_at)]) {
+    let sides = here_at.iter().map(|at| (RegistrySide::Local, *at));
+    for (side, at) in sides.chain([(RegistrySide::Remote, there_at)]) {
         clients.spawn(run_subscriber(side, at, plan.services, Arc::clone(&ledger)));
         clients.spawn(run_reader(side, at, plan.services, Arc::clone(&ledger)));
     }
     if let Some(here) = &mut here {
         sleep_until(first + half / 2).await;
-        let follows = leader(&here_at).await?;
+        let follows = find_leader(&here_at).await?;
         here.kill_and_start(follows)?;
     }
     sleep_until(if plan.is_alone {
@@ -197,18 +197,18 @@ async fn restart_r_nacos(
     there: &mut RunningServer,
     at: SocketAddr,
     plan: &MigrationPlan,
-    ledger: &Ledger,
+    ledger: &LivenessTracker,
 ) -> anyhow::Result<(f64, u32)> {
     ledger.set_remote_down(true);
     there.kill_and_start(0)?;
     let started = Instant::now();
     let mut emptied = std::collections::BTreeSet::new();
-    let mut asker = RegistryClient::new(at);
+    let mut requester = RegistryClient::new(at);
     loop {
         let mut is_whole = true;
         for number in 0..plan.services {
             let settled = ledger.required_instances(number);
-            match asker.instances(&service(number)).await {
+            match requester.list_instances(&service_name(number)).await {
                 Ok(Some(listed)) => {
                     if !settled.is_empty() && !settled.iter().any(|one| listed.contains(one)) {
                         emptied.insert(number);
@@ -236,7 +236,7 @@ async fn restart_r_nacos(
 }
 
 /// Returns the index of the Raft leader, which is the node that runs the sync.
-async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
+async fn find_leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
     for (place, at) in nodes.iter().enumerate() {
         let metrics = metrics_text(*at).await.unwrap_or_default();
         if metrics.contains("rnacos_raft_role{role=\"leader\"} 1") {
@@ -247,17 +247,17 @@ async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
 }
 
 /// Runs an application with one instance. It reconnects like an SDK, and migrates at its scheduled time.
-async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<Ledger>) {
-    let name = service(instance / INSTANCES);
+async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<LivenessTracker>) {
+    let name = service_name(instance / INSTANCES);
     let (mut has_moved, mut attempts) = (false, instance as usize);
     loop {
         let at = match has_moved {
-            true => route.here[attempts % route.here.len()],
-            false => route.there,
+            true => route.local[attempts % route.local.len()],
+            false => route.remote,
         };
         attempts += 1;
         let registered = timeout(CONNECT_TIMEOUT, async {
-            let mut sdk = Sdk::open(grpc_address(at), crate::grpc::ignore_pushes()).await?;
+            let mut sdk = SdkClient::open(grpc_address(at), crate::grpc::ignore_pushes()).await?;
             register(&mut sdk, &name, instance, &[]).await?;
             anyhow::Ok(sdk)
         });
@@ -280,7 +280,7 @@ async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<Le
 }
 
 /// Subscribes to all services on a node, and checks every list that it receives.
-async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
+async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
     let judging = Arc::clone(&ledger);
     let on_push: PushHandler = Arc::new(move |push: &Payload| {
         if push.type_name() != NotifySubscriberRequest::TYPE {
@@ -316,30 +316,30 @@ async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledge
     }
 }
 
-async fn connect_and_subscribe(at: SocketAddr, services: u32, on_push: &PushHandler) -> anyhow::Result<Sdk> {
-    let mut sdk = Sdk::open(grpc_address(at), Arc::clone(on_push)).await?;
+async fn connect_and_subscribe(at: SocketAddr, services: u32, on_push: &PushHandler) -> anyhow::Result<SdkClient> {
+    let mut sdk = SdkClient::open(grpc_address(at), Arc::clone(on_push)).await?;
     for number in 0..services {
-        let name = service(number);
+        let name = service_name(number);
         let subscribe = SubscribeServiceRequest {
             group_name: GROUP.into(),
             service_name: name.as_str().into(),
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let answer = sdk.send_request(&subscribe).await?;
-        parse_success::<SubscribeServiceResponse<'_>>(&answer).context("subscribe")?;
+        let response = sdk.send_request(&subscribe).await?;
+        parse_success::<SubscribeServiceResponse<'_>>(&response).context("subscribe")?;
     }
     Ok(sdk)
 }
 
 /// Repeatedly reads the lists of all services.
-async fn run_reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
-    let mut asker = RegistryClient::new(at);
+async fn run_reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
+    let mut requester = RegistryClient::new(at);
     loop {
         for number in 0..services {
             let settled = ledger.required_instances(number);
             // A missing response or a "not ready" error is not a wrong list.
-            if let Ok(Some(listed)) = asker.instances(&service(number)).await {
+            if let Ok(Some(listed)) = requester.list_instances(&service_name(number)).await {
                 ledger.check_list(side, number, &settled, &listed);
             }
         }

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::http::{Connection, encode, write_form, write_request};
+use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::naming::{InstanceList, list_request};
 use crate::peers::{Node, Peer, RunningServer};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
@@ -24,17 +24,17 @@ pub(super) const GROUP: &str = crate::naming::GROUP;
 
 /// A server binary: rnacos or r-nacos.
 #[derive(Debug, Clone)]
-pub struct Server {
+pub struct ServerBinary {
     /// Path of the program.
     pub path: PathBuf,
     /// Whether the binary is r-nacos rather than rnacos.
     pub is_r_nacos: bool,
 }
 
-impl Server {
+impl ServerBinary {
     /// Returns a peer description from which the server can be started.
-    pub(super) fn peer(&self, nodes: usize) -> Peer {
-        let nodes = (1..=nodes).map(|number| self.node(number, nodes)).collect();
+    pub(super) fn to_peer(&self, nodes: usize) -> Peer {
+        let nodes = (1..=nodes).map(|number| self.node_description(number, nodes)).collect();
         Peer {
             name: if self.is_r_nacos { "r-nacos" } else { "rnacos" }.to_owned(),
             nodes,
@@ -43,7 +43,7 @@ impl Server {
         }
     }
 
-    fn node(&self, number: usize, nodes: usize) -> Node {
+    fn node_description(&self, number: usize, nodes: usize) -> Node {
         let id = number.to_string();
         let mut environment: BTreeMap<String, String> = [
             ("RNACOS_HTTP_PORT", "{http}"),
@@ -78,7 +78,7 @@ impl Server {
     /// Starts the server in its own directory.
     pub(super) async fn start(&self, nodes: usize, dir: &Path) -> anyhow::Result<RunningServer> {
         let dir = dir.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
-        RunningServer::start(&self.peer(nodes), &dir).await
+        RunningServer::start(&self.to_peer(nodes), &dir).await
     }
 }
 
@@ -116,7 +116,7 @@ impl RegistryClient {
             verb,
             &authority,
             target,
-            encode(form).as_bytes(),
+            encode_form(form).as_bytes(),
         );
         self.send().await
     }
@@ -126,11 +126,11 @@ impl RegistryClient {
             Some(connection) => connection,
             None => timeout(REQUEST_TIMEOUT, Connection::open(self.address)).await??,
         };
-        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request)).await;
-        let answer = answer.with_context(|| format!("{} is not responding", self.address))??;
-        let answer = (answer.status, answer.body.to_vec());
+        let response = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request)).await;
+        let response = response.with_context(|| format!("{} is not responding", self.address))??;
+        let response = (response.status, response.body.to_vec());
         self.connection = Some(connection);
-        Ok(answer)
+        Ok(response)
     }
 
     pub(super) async fn publish(&mut self, data_id: &str, content: &str) -> anyhow::Result<()> {
@@ -145,20 +145,20 @@ impl RegistryClient {
         Ok(())
     }
 
-    pub(super) async fn config(&mut self, data_id: &str) -> anyhow::Result<Option<String>> {
-        let query = encode(&[("dataId", data_id), ("group", GROUP)]);
+    pub(super) async fn get_config(&mut self, data_id: &str) -> anyhow::Result<Option<String>> {
+        let query = encode_form(&[("dataId", data_id), ("group", GROUP)]);
         let (status, body) = self.get(&format!("{CONFIGS_PATH}?{query}")).await?;
         Ok((status == 200).then(|| String::from_utf8_lossy(&body).into_owned()))
     }
 
     /// Returns the numbers of the listed instances, or `None` if the server currently cannot serve the query.
-    pub(super) async fn instances(&mut self, service: &str) -> anyhow::Result<Option<Vec<u32>>> {
+    pub(super) async fn list_instances(&mut self, service: &str) -> anyhow::Result<Option<Vec<u32>>> {
         list_request(&mut self.request, &self.address.to_string(), service);
         let (status, body) = self.send().await?;
         if status != 200 {
             return Ok(None);
         }
-        Ok(Some(InstanceList::read(&body)?.instances()))
+        Ok(Some(InstanceList::parse(&body)?.instances()))
     }
 
     /// Starts syncing with the other server.
@@ -178,9 +178,9 @@ impl RegistryClient {
     }
 
     /// Returns the sync status.
-    pub(super) async fn status(&mut self) -> anyhow::Result<Value> {
+    pub(super) async fn sync_status(&mut self) -> anyhow::Result<Value> {
         let (_, body) = self.get(SYNC_API_PATH).await?;
-        let mut answer: Value = serde_json::from_slice(&body)?;
-        Ok(answer["data"].take())
+        let mut response: Value = serde_json::from_slice(&body)?;
+        Ok(response["data"].take())
     }
 }

@@ -10,9 +10,9 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::content::{ContentGenerator, SeededRng};
-use crate::http::{Connection, encode, write_request};
+use crate::http::{Connection, encode_form, write_request};
 use crate::procfs;
-use crate::run::{CONFIGS_PATH, GROUP, Plan, REQUEST_TIMEOUT, data_id, resolve};
+use crate::run::{CONFIGS_PATH, GROUP, Plan, REQUEST_TIMEOUT, data_id, resolve_addresses};
 use crate::stored::publish;
 
 /// Number of extra configs that the readiness probe has published.
@@ -73,7 +73,7 @@ pub(super) enum Query {
 impl GrowingServer {
     /// Starts tracking an empty server, and records its baseline memory usage.
     pub fn new(plan: Plan) -> anyhow::Result<Self> {
-        let address = *resolve(&plan.addresses)?
+        let address = *resolve_addresses(&plan.addresses)?
             .first()
             .context("no address specified")?;
         Ok(Self {
@@ -152,7 +152,7 @@ impl GrowingServer {
         let (number, size) = (number.max(1).to_string(), PAGE_SIZE.to_string());
         let target = || {
             let [data_id, group] = name();
-            let query = encode(&[
+            let query = encode_form(&[
                 ("search", "accurate"),
                 ("dataId", &data_id),
                 ("group", &group),
@@ -168,7 +168,7 @@ impl GrowingServer {
     async fn history(&self) -> anyhow::Result<f64> {
         let target = || {
             let data_id = data_id(&self.plan, self.random_key(ConfigSubset::Untouched));
-            let query = encode(&[("search", "accurate"), ("dataId", &data_id), ("group", GROUP)]);
+            let query = encode_form(&[("search", "accurate"), ("dataId", &data_id), ("group", GROUP)]);
             format!("{HISTORY_PATH}?{query}")
         };
         self.measure_query(target, 1).await
@@ -211,9 +211,9 @@ impl GrowingServer {
         for _ in 0..requests {
             let target = target();
             write_request(&mut request, "GET", &self.plan.addresses[0], &target);
-            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
-            let found: Value = serde_json::from_slice(answer.body)
-                .with_context(|| format!("{target}: {} {}", answer.status, answer.text()))?;
+            let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
+            let found: Value = serde_json::from_slice(response.body)
+                .with_context(|| format!("{target}: {} {}", response.status, response.text()))?;
             let items = found["pageItems"].as_array().map_or(0, Vec::len);
             anyhow::ensure!(
                 found["totalCount"] == total && items == total.min(PAGE_SIZE) as usize,

@@ -16,8 +16,8 @@ use tokio::time::timeout;
 
 use super::{GROUP, InstanceList, REGISTER, Registration, instance_number};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
-use crate::run::resolve;
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::run::resolve_addresses;
 
 /// Number of instances in the service besides the one that changes.
 const OTHER_INSTANCES: u32 = 9;
@@ -28,7 +28,7 @@ pub const CHANGE_METADATA_KEY: &str = "change";
 /// Measures the time from an instance change until each subscriber is notified. `publishes` is the number of
 /// changes.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
-    let http = resolve(&plan.addresses)?;
+    let http = resolve_addresses(&plan.addresses)?;
     wait_until_open(&http).await?;
     // Each run uses a new name, so that leftovers from earlier runs do not matter.
     let name = format!("load.fanout.{}.{}", std::process::id(), plan.clients);
@@ -39,7 +39,7 @@ pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
 /// The service, and a connection for each of its instances. The first instance changes.
 struct Service {
     name: String,
-    owners: Vec<Sdk>,
+    owners: Vec<SdkClient>,
 }
 
 impl FanoutTarget for Service {
@@ -51,7 +51,7 @@ impl FanoutTarget for Service {
         Arc::new(|push, round| pushed_change_number(push) == Some(round))
     }
 
-    async fn join(&self, client: &mut Sdk) -> anyhow::Result<()> {
+    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()> {
         subscribe(client, &self.name).await
     }
 
@@ -82,7 +82,7 @@ fn pushed_change_number(push: &Payload) -> Option<u32> {
 }
 
 /// Subscribes to a service over a connection.
-pub async fn subscribe(sdk: &mut Sdk, service: &str) -> anyhow::Result<()> {
+pub async fn subscribe(sdk: &mut SdkClient, service: &str) -> anyhow::Result<()> {
     let request = SubscribeServiceRequest {
         namespace: super::NAMESPACE.into(),
         service_name: service.into(),
@@ -90,16 +90,16 @@ pub async fn subscribe(sdk: &mut Sdk, service: &str) -> anyhow::Result<()> {
         subscribe: true,
         ..Default::default()
     };
-    let answer = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
+    let response = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
         .await
         .context("subscribe")??;
-    parse_success::<SubscribeServiceResponse<'_>>(&answer)?;
+    parse_success::<SubscribeServiceResponse<'_>>(&response)?;
     Ok(())
 }
 
 /// Registers an instance over a connection.
 pub async fn register(
-    sdk: &mut Sdk,
+    sdk: &mut SdkClient,
     service: &str,
     instance: u32,
     metadata: &[(&str, &str)],
@@ -109,21 +109,21 @@ pub async fn register(
         instance,
         metadata: "",
     };
-    let request = registration.message(REGISTER, metadata);
-    let answer = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
+    let request = registration.grpc_request(REGISTER, metadata);
+    let response = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
         .await
         .context("register")??;
-    parse_success::<InstanceResponse<'_>>(&answer)?;
+    parse_success::<InstanceResponse<'_>>(&response)?;
     Ok(())
 }
 
 /// Opens a connection for each instance of the service.
-async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<Sdk>> {
+async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<SdkClient>> {
     let mut owners = Vec::new();
     for instance in 0..=OTHER_INSTANCES {
         let mut sdk = timeout(
             NOTIFICATION_TIMEOUT,
-            Sdk::open_with_options(Service::CLIENT, grpc_address(http[0]), ignore_pushes()),
+            SdkClient::open_with_options(Service::CLIENT, grpc_address(http[0]), ignore_pushes()),
         )
         .await
         .context("connection timed out")??;
@@ -154,7 +154,7 @@ mod tests {
                 },
                 ..Default::default()
             };
-            Payload::decode(proto::nacos::payload(&push)).expect("a payload")
+            Payload::decode(proto::nacos::encode_payload(&push)).expect("a payload")
         };
         assert_eq!(pushed_change_number(&push(0, 2)), Some(2));
         assert_eq!(pushed_change_number(&push(1, 2)), None, "another instance");

@@ -15,10 +15,10 @@ use super::fanout::register;
 use super::heartbeats::HeartbeatClients;
 use super::{InstanceList, list_request};
 use crate::figures::Latency;
-use crate::grpc::{Sdk, ignore_pushes, wait_until_open};
+use crate::grpc::{SdkClient, ignore_pushes, wait_until_open};
 use crate::http::Connection;
 use crate::procfs;
-use crate::run::resolve;
+use crate::run::resolve_addresses;
 use crate::sessions::open_many;
 use crate::stored::join_all;
 use crate::traffic::Traffic;
@@ -62,7 +62,7 @@ pub struct FillPlan {
     /// Process IDs of the nodes.
     pub pids: Vec<u32>,
     /// Protocol by which the instances are registered.
-    pub over: RegistrationProtocol,
+    pub protocol: RegistrationProtocol,
     /// Total number of instances.
     pub instances: u32,
     /// Number of services.
@@ -72,11 +72,11 @@ pub struct FillPlan {
     /// Delay between the last registration and the measurement of the idle server.
     pub settle: Duration,
     /// Duration of the measurement during which only heartbeats are sent.
-    pub rest: Duration,
+    pub idle_period: Duration,
 }
 
 impl FillPlan {
-    fn service(&self, instance: u32) -> String {
+    fn service_for_instance(&self, instance: u32) -> String {
         service_name(instance % self.services.max(1))
     }
 
@@ -207,8 +207,8 @@ impl fmt::Display for FillResults {
 
 /// Connections that keep the instances registered. Dropping them removes the instances.
 enum InstanceConnections {
-    Beats(HeartbeatClients),
-    Connections { _held: Vec<Sdk> },
+    Heartbeats(HeartbeatClients),
+    Connections { _held: Vec<SdkClient> },
 }
 
 /// A filled server whose instances are still registered.
@@ -217,56 +217,56 @@ pub struct FilledServer {
     http: Vec<SocketAddr>,
     owners: InstanceConnections,
     /// Results so far.
-    pub figures: FillResults,
+    pub results: FillResults,
 }
 
 impl fmt::Debug for FilledServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Full").field(&self.figures).finish()
+        f.debug_tuple("Full").field(&self.results).finish()
     }
 }
 
 /// Fills the server and measures it. The instances stay registered until the result is dropped.
 pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     anyhow::ensure!(
-        plan.over == RegistrationProtocol::Http
+        plan.protocol == RegistrationProtocol::Http
             || plan.connections as u32 >= plan.instances.div_ceil(plan.services.max(1)),
         "a connection can register only one instance per service: use more connections"
     );
-    let http = resolve(&plan.addresses)?;
+    let http = resolve_addresses(&plan.addresses)?;
     wait_until_open(&http).await?;
-    let mut figures = FillResults {
+    let mut results = FillResults {
         name: plan.name.clone(),
-        over: format!("{:?}", plan.over).to_lowercase(),
+        over: format!("{:?}", plan.protocol).to_lowercase(),
         instances: plan.instances,
         services: plan.services,
         nodes: http.len(),
         ..FillResults::default()
     };
-    let empty = measure_idle(&plan, plan.rest.min(plan.settle)).await?;
+    let empty = measure_idle(&plan, plan.idle_period.min(plan.settle)).await?;
     let before = procfs::usage(&plan.pids)?;
     let started = Instant::now();
     let owners = register_instances(&plan, &http).await?;
-    figures.fill_seconds = started.elapsed().as_secs_f64();
+    results.fill_seconds = started.elapsed().as_secs_f64();
     let filled = procfs::usage(&plan.pids)?.since(before);
-    figures.fill_cpu_us = filled.cpu.as_secs_f64() * 1e6 / f64::from(plan.instances.max(1));
+    results.fill_cpu_us = filled.cpu.as_secs_f64() * 1e6 / f64::from(plan.instances.max(1));
 
     let started = Instant::now();
     for address in &http {
         let swept = wait_until_complete(&plan, *address, started + PROPAGATION_TIMEOUT).await?;
-        figures.missing += swept.missing;
+        results.missing += swept.missing;
     }
-    figures.spread_seconds = started.elapsed().as_secs_f64();
+    results.spread_seconds = started.elapsed().as_secs_f64();
     sleep(plan.settle).await;
     let beats = owners.heartbeat_count();
-    let rest = measure_idle(&plan, plan.rest).await?;
+    let rest = measure_idle(&plan, plan.idle_period).await?;
     #[expect(
         clippy::cast_precision_loss,
         reason = "the values are far below 2^52, so they fit in an f64 exactly"
     )]
     let per_second =
-        owners.heartbeat_count().saturating_sub(beats) as f64 / plan.rest.as_secs_f64().max(1e-3);
-    figures.beats_per_second = per_second;
+        owners.heartbeat_count().saturating_sub(beats) as f64 / plan.idle_period.as_secs_f64().max(1e-3);
+    results.beats_per_second = per_second;
     let usage = procfs::usage(&plan.pids)?;
     #[expect(
         clippy::cast_precision_loss,
@@ -277,16 +277,16 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
         usage.rss_bytes as f64,
         plan.pids.len().max(1) as f64,
     );
-    figures.rss_bytes_per_instance = grown / nodes / f64::from(plan.instances.max(1));
-    figures.rss_mib = rss / f64::from(1 << 20);
-    figures.rest_cpu_percent = rest.cpu_percent;
-    figures.empty_cpu_percent = empty.cpu_percent;
-    figures.peer_bytes_per_second = rest.peer_bytes_per_second.zip(empty.peer_bytes_per_second);
+    results.rss_bytes_per_instance = grown / nodes / f64::from(plan.instances.max(1));
+    results.rss_mib = rss / f64::from(1 << 20);
+    results.rest_cpu_percent = rest.cpu_percent;
+    results.empty_cpu_percent = empty.cpu_percent;
+    results.peer_bytes_per_second = rest.peer_bytes_per_second.zip(empty.peer_bytes_per_second);
     Ok(FilledServer {
         plan,
         http,
         owners,
-        figures,
+        results,
     })
 }
 
@@ -302,10 +302,10 @@ impl FilledServer {
         self.plan.pids = restart()?;
         let swept = wait_until_complete(&self.plan, last, started + RELOAD_TIMEOUT).await?;
         let traffic = Traffic::measure_between_processes(&self.plan.pids).zip(before);
-        self.figures.missing += swept.missing;
-        self.figures.load = Some(RestartResults {
+        self.results.missing += swept.missing;
+        self.results.load = Some(RestartResults {
             seconds: started.elapsed().as_secs_f64(),
-            first_answer_seconds: swept.first_answer.map_or(0.0, |at| (at - started).as_secs_f64()),
+            first_answer_seconds: swept.first_response.map_or(0.0, |at| (at - started).as_secs_f64()),
             partial: (swept.partial, swept.empty),
             peer_bytes: traffic.map(|(now, before)| now.bytes_since(&before)),
         });
@@ -315,22 +315,22 @@ impl FilledServer {
     /// Returns the results, including those of the heartbeats.
     #[must_use]
     pub fn finish(mut self) -> FillResults {
-        if let InstanceConnections::Beats(keepers) = &self.owners {
+        if let InstanceConnections::Heartbeats(keepers) = &self.owners {
             let found = keepers.stats();
-            self.figures.beat_us = Some(Latency::from_histogram(&found.latencies()));
-            self.figures.trouble = (
+            self.results.beat_us = Some(Latency::from_histogram(&found.latencies()));
+            self.results.trouble = (
                 found.unknown.load(std::sync::atomic::Ordering::Relaxed),
                 found.failed.load(std::sync::atomic::Ordering::Relaxed),
             );
         }
-        self.figures
+        self.results
     }
 }
 
 impl InstanceConnections {
     fn heartbeat_count(&self) -> u64 {
         match self {
-            Self::Beats(keepers) => keepers.stats().beats.load(std::sync::atomic::Ordering::Relaxed),
+            Self::Heartbeats(keepers) => keepers.stats().beats.load(std::sync::atomic::Ordering::Relaxed),
             Self::Connections { .. } => 0,
         }
     }
@@ -342,14 +342,14 @@ async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Res
     } else {
         http
     };
-    match plan.over {
+    match plan.protocol {
         RegistrationProtocol::Http => {
             let named = plan.clone();
-            let service_of = Arc::new(move |instance| named.service(instance));
+            let service_of = Arc::new(move |instance| named.service_for_instance(instance));
             let mut keepers =
                 HeartbeatClients::start(for_clients, HTTP_CONNECTIONS, plan.instances, service_of);
             keepers.wait_until_registered(FILL_TIMEOUT).await?;
-            Ok(InstanceConnections::Beats(keepers))
+            Ok(InstanceConnections::Heartbeats(keepers))
         }
         RegistrationProtocol::Grpc => {
             let connections = open_many(plan.connections, for_clients, &|_| ignore_pushes()).await?;
@@ -360,7 +360,7 @@ async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Res
                     for instance in
                         (0..plan.instances).filter(|instance| plan.owning_connection(*instance) == number)
                     {
-                        register(&mut sdk, &plan.service(instance), instance, &[]).await?;
+                        register(&mut sdk, &plan.service_for_instance(instance), instance, &[]).await?;
                     }
                     anyhow::Ok(sdk)
                 });
@@ -406,7 +406,7 @@ async fn measure_idle(plan: &FillPlan, duration: Duration) -> anyhow::Result<Idl
 /// Statistics of the lists that a restarted node returned until it had all instances.
 #[derive(Debug, Default)]
 struct ListScanStats {
-    first_answer: Option<Instant>,
+    first_response: Option<Instant>,
     partial: u64,
     empty: u64,
     missing: u64,
@@ -426,7 +426,7 @@ async fn wait_until_complete(
             loop {
                 let found = query_instance_count(&mut connection, address, &request).await;
                 if let Some(hosts) = found {
-                    swept.first_answer.get_or_insert_with(Instant::now);
+                    swept.first_response.get_or_insert_with(Instant::now);
                     if hosts >= wanted {
                         break;
                     }
@@ -444,7 +444,7 @@ async fn wait_until_complete(
     });
     let mut all = ListScanStats::default();
     for swept in join_all(readers).await? {
-        all.first_answer = all.first_answer.into_iter().chain(swept.first_answer).min();
+        all.first_response = all.first_response.into_iter().chain(swept.first_response).min();
         all.partial += swept.partial;
         all.empty += swept.empty;
         all.missing += swept.missing;
@@ -469,12 +469,12 @@ async fn query_instance_count(
                 .ok()?,
         );
     }
-    let answer = timeout(REQUEST_TIMEOUT, connection.as_mut()?.exchange(request))
+    let response = timeout(REQUEST_TIMEOUT, connection.as_mut()?.exchange(request))
         .await
         .ok()?
         .ok()?;
-    match answer.status {
-        200 => Some(InstanceList::read(answer.body).ok()?.hosts.len()),
+    match response.status {
+        200 => Some(InstanceList::parse(response.body).ok()?.hosts.len()),
         _ => None,
     }
 }
@@ -492,16 +492,16 @@ mod tests {
                 name: String::new(),
                 addresses: Vec::new(),
                 pids: Vec::new(),
-                over: RegistrationProtocol::Grpc,
+                protocol: RegistrationProtocol::Grpc,
                 instances,
                 services,
                 connections,
                 settle: Duration::ZERO,
-                rest: Duration::ZERO,
+                idle_period: Duration::ZERO,
             };
             let mut pairs = BTreeSet::new();
             for instance in 0..instances {
-                assert!(pairs.insert((plan.service(instance), plan.owning_connection(instance))));
+                assert!(pairs.insert((plan.service_for_instance(instance), plan.owning_connection(instance))));
             }
             let sum: usize = (0..services).map(|service| plan.instance_count(service)).sum();
             assert_eq!(sum, instances as usize);

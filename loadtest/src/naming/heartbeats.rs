@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Registration, heartbeat_code};
 use crate::content::SeededRng;
-use crate::figures::{histogram, record};
+use crate::figures::{histogram, record_latency};
 use crate::http::Connection;
 
 /// Interval between two heartbeats of an instance, the same as in SDKs.
@@ -80,7 +80,7 @@ impl HeartbeatStats {
 #[derive(Debug)]
 pub struct HeartbeatClients {
     tasks: JoinSet<()>,
-    found: Arc<HeartbeatStats>,
+    stats: Arc<HeartbeatStats>,
     instances: usize,
 }
 
@@ -90,13 +90,13 @@ struct HeartbeatClient {
     /// Index of the address in use. After a failure the next one is used, as in SDKs.
     at: usize,
     connection: Option<Connection>,
-    found: Arc<HeartbeatStats>,
+    stats: Arc<HeartbeatStats>,
     service_of: Arc<dyn Fn(u32) -> String + Send + Sync>,
     /// Instances that need to be registered or re-registered.
     fresh: VecDeque<u32>,
     /// The registered instances, ordered by the time of their next heartbeat.
     due: VecDeque<(Instant, u32)>,
-    dice: SeededRng,
+    rng: SeededRng,
     request: Vec<u8>,
 }
 
@@ -109,25 +109,25 @@ impl HeartbeatClients {
         instances: u32,
         service_of: Arc<dyn Fn(u32) -> String + Send + Sync>,
     ) -> Self {
-        let (found, addresses) = (Arc::new(HeartbeatStats::new()), Arc::from(addresses));
+        let (stats, addresses) = (Arc::new(HeartbeatStats::new()), Arc::from(addresses));
         let mut tasks = JoinSet::new();
         for number in 0..connections.max(1) {
             let keeper = HeartbeatClient {
                 addresses: Arc::clone(&addresses),
                 at: number,
                 connection: None,
-                found: Arc::clone(&found),
+                stats: Arc::clone(&stats),
                 service_of: Arc::clone(&service_of),
                 fresh: (0..instances).skip(number).step_by(connections.max(1)).collect(),
                 due: VecDeque::new(),
-                dice: SeededRng::new(number as u64),
+                rng: SeededRng::new(number as u64),
                 request: Vec::new(),
             };
             tasks.spawn(keeper.run());
         }
         Self {
             tasks,
-            found,
+            stats,
             instances: instances as usize,
         }
     }
@@ -135,20 +135,20 @@ impl HeartbeatClients {
     /// Returns the statistics collected so far.
     #[must_use]
     pub fn stats(&self) -> &HeartbeatStats {
-        &self.found
+        &self.stats
     }
 
     /// Waits until each instance was acknowledged once.
     pub async fn wait_until_registered(&mut self, timeout: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + timeout;
-        while self.found.registered.load(Ordering::Relaxed) < self.instances {
+        while self.stats.registered.load(Ordering::Relaxed) < self.instances {
             anyhow::ensure!(
                 Instant::now() < deadline && !self.tasks.is_empty(),
                 "{} of {} instances were registered within {} s: {}",
-                self.found.registered.load(Ordering::Relaxed),
+                self.stats.registered.load(Ordering::Relaxed),
                 self.instances,
                 timeout.as_secs(),
-                self.found.first_failure().unwrap_or_default()
+                self.stats.first_failure().unwrap_or_default()
             );
             sleep(Duration::from_millis(5)).await;
         }
@@ -183,10 +183,10 @@ impl HeartbeatClient {
         registration.register(&mut self.request, &authority);
         match self.exchange().await {
             Ok(body) if body == b"ok" => {
-                self.found.registered.fetch_add(1, Ordering::Relaxed);
+                self.stats.registered.fetch_add(1, Ordering::Relaxed);
                 // First heartbeats are spread over one interval, as if the clients had started one by one. The queue
                 // remains nearly sorted, and no heartbeat is late by more than one interval.
-                let first = self.dice.next_in_range(0, HEARTBEAT_INTERVAL.as_millis() as u64);
+                let first = self.rng.next_in_range(0, HEARTBEAT_INTERVAL.as_millis() as u64);
                 self.due
                     .push_back((Instant::now() + Duration::from_millis(first), instance));
             }
@@ -209,13 +209,13 @@ impl HeartbeatClient {
         let started = Instant::now();
         match self.exchange().await.map(|body| (heartbeat_code(&body), body)) {
             Ok((Some(10200), _)) => {
-                self.found.beats.fetch_add(1, Ordering::Relaxed);
-                record(&mut self.found.latencies(), started.elapsed());
+                self.stats.beats.fetch_add(1, Ordering::Relaxed);
+                record_latency(&mut self.stats.latencies(), started.elapsed());
                 self.due.push_back((started + HEARTBEAT_INTERVAL, instance));
             }
             Ok((Some(20404), _)) => {
-                self.found.unknown.fetch_add(1, Ordering::Relaxed);
-                self.found.registered.fetch_sub(1, Ordering::Relaxed);
+                self.stats.unknown.fetch_add(1, Ordering::Relaxed);
+                self.stats.registered.fetch_sub(1, Ordering::Relaxed);
                 self.fresh.push_back(instance);
             }
             outcome => {
@@ -234,7 +234,7 @@ impl HeartbeatClient {
             Ok(body) => String::from_utf8_lossy(&body).into_owned(),
             Err(error) => format!("{error:#}"),
         };
-        self.found
+        self.stats
             .record_failure(format!("{what} at {}: {words}", self.address()));
         self.connection = None;
         self.at += 1;
@@ -248,11 +248,11 @@ impl HeartbeatClient {
             Some(connection) if connection.is_usable() => connection,
             _ => timeout(REQUEST_TIMEOUT, Connection::open(address)).await??,
         };
-        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request))
+        let response = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request))
             .await
             .context("request timed out")??;
-        anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
-        let body = answer.body.to_vec();
+        anyhow::ensure!(response.status == 200, "{} {}", response.status, response.text());
+        let body = response.body.to_vec();
         self.connection = Some(connection);
         Ok(body)
     }

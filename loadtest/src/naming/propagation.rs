@@ -19,10 +19,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
 use super::{InstanceList, Registration, instance_number, list_request};
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, wait_until_open};
+use crate::figures::{Latency, histogram, record_latency};
+use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
 use crate::http::Connection;
-use crate::run::resolve;
+use crate::run::resolve_addresses;
 use crate::stored::join_all;
 
 /// Time after which a registration counts as missing on a node.
@@ -103,14 +103,14 @@ struct Node {
     address: SocketAddr,
     /// Connection for registrations over HTTP and for lists.
     http: Connection,
-    owner: Sdk,
-    subscriber: Sdk,
-    told: mpsc::Receiver<(Instant, u32)>,
+    owner: SdkClient,
+    subscriber: SdkClient,
+    pushes: mpsc::Receiver<(Instant, u32)>,
 }
 
 impl Node {
     async fn open(address: SocketAddr) -> anyhow::Result<Self> {
-        let (sender, told) = mpsc::channel(PUSHES_MAX);
+        let (sender, pushes) = mpsc::channel(PUSHES_MAX);
         let on_push: PushHandler = Arc::new(move |push: &Payload| {
             let at = Instant::now();
             if push.type_name() != NotifySubscriberRequest::TYPE {
@@ -129,9 +129,9 @@ impl Node {
         Ok(Self {
             address,
             http: Connection::open(address).await?,
-            owner: Sdk::open(grpc_address(address), ignore_pushes()).await?,
-            subscriber: Sdk::open(grpc_address(address), on_push).await?,
-            told,
+            owner: SdkClient::open(grpc_address(address), ignore_pushes()).await?,
+            subscriber: SdkClient::open(grpc_address(address), on_push).await?,
+            pushes,
         })
     }
 
@@ -141,10 +141,10 @@ impl Node {
         list_request(&mut request, &self.address.to_string(), service);
         let deadline = Instant::now() + PROPAGATION_TIMEOUT;
         while Instant::now() < deadline {
-            let answer = timeout(PROPAGATION_TIMEOUT, self.http.exchange(&request))
+            let response = timeout(PROPAGATION_TIMEOUT, self.http.exchange(&request))
                 .await
                 .context("list")??;
-            if answer.status == 200 && InstanceList::read(answer.body)?.instances().contains(&instance) {
+            if response.status == 200 && InstanceList::parse(response.body)?.instances().contains(&instance) {
                 return Ok(Some(Instant::now()));
             }
             sleep(POLL_INTERVAL).await;
@@ -156,7 +156,7 @@ impl Node {
     async fn wait_for_push(&mut self, instance: u32) -> Option<Instant> {
         let found = async {
             loop {
-                match self.told.recv().await {
+                match self.pushes.recv().await {
                     Some((at, reported)) if reported == instance => return Some(at),
                     Some(_) => {}
                     None => return None,
@@ -169,7 +169,7 @@ impl Node {
 
 /// Measures the time until each registration is visible on the other nodes.
 pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
-    let addresses = resolve(&plan.addresses)?;
+    let addresses = resolve_addresses(&plan.addresses)?;
     anyhow::ensure!(
         addresses.len() > 1,
         "measuring propagation requires at least two nodes"
@@ -195,9 +195,9 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
             subscribe(&mut node.subscriber, &service).await?;
         }
         let seen = measure_visibility(&mut nodes, writer, over_grpc == 1, &service, instance).await?;
-        record(&mut acknowledged[over_grpc], seen.acknowledged);
+        record_latency(&mut acknowledged[over_grpc], seen.acknowledged);
         missing.0 += record_delays(&mut listed[over_grpc], &seen.listed);
-        missing.1 += record_delays(&mut reported[over_grpc], &seen.told);
+        missing.1 += record_delays(&mut reported[over_grpc], &seen.notified);
         sleep(REGISTRATION_INTERVAL).await;
     }
     let figures = |histograms: [Histogram<u64>; 2]| histograms.map(|one| Latency::from_histogram(&one));
@@ -215,7 +215,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
 fn record_delays(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u64 {
     seen.iter()
         .flatten()
-        .for_each(|duration| record(histogram, *duration));
+        .for_each(|duration| record_latency(histogram, *duration));
     seen.iter().filter(|one| one.is_none()).count() as u64
 }
 
@@ -223,7 +223,7 @@ fn record_delays(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u
 struct VisibilityTimes {
     acknowledged: Duration,
     listed: Vec<Option<Duration>>,
-    told: Vec<Option<Duration>>,
+    notified: Vec<Option<Duration>>,
 }
 
 async fn measure_visibility(
@@ -247,28 +247,28 @@ async fn measure_visibility(
         if over_grpc {
             register(&mut writer.owner, service, instance, &[]).await?;
         } else {
-            let answer = timeout(PROPAGATION_TIMEOUT, writer.http.exchange(&request))
+            let response = timeout(PROPAGATION_TIMEOUT, writer.http.exchange(&request))
                 .await
                 .context("register")??;
             anyhow::ensure!(
-                answer.status == 200,
+                response.status == 200,
                 "register: {} {}",
-                answer.status,
-                answer.text()
+                response.status,
+                response.text()
             );
         }
         anyhow::Ok(sent.elapsed())
     };
     let others = join_all(before.iter_mut().chain(after).map(|node| async move {
         let listed = node.wait_until_listed(service, instance).await?;
-        let told = node.wait_for_push(instance).await;
-        Ok((listed.map(|at| at - sent), told.map(|at| at - sent)))
+        let notified = node.wait_for_push(instance).await;
+        Ok((listed.map(|at| at - sent), notified.map(|at| at - sent)))
     }));
     let (acknowledged, others) = tokio::join!(acknowledged, others);
-    let (listed, told) = others?.into_iter().unzip();
+    let (listed, notified) = others?.into_iter().unzip();
     Ok(VisibilityTimes {
         acknowledged: acknowledged?,
         listed,
-        told,
+        notified,
     })
 }

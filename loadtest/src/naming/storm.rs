@@ -19,10 +19,10 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::InstanceList;
 use super::fanout::{register, subscribe};
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, wait_until_open};
+use crate::figures::{Latency, histogram, record_latency};
+use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
 use crate::procfs;
-use crate::run::resolve;
+use crate::run::resolve_addresses;
 use crate::sessions::open_many;
 
 /// Maximum time to open a connection and register over it.
@@ -209,11 +209,11 @@ fn count_pushed_instances(push: &Payload, from: u32) -> u64 {
 
 /// Restarts all instances, and measures the pushes that subscribers receive.
 pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
-    let http = resolve(&plan.addresses)?;
+    let http = resolve_addresses(&plan.addresses)?;
     wait_until_open(&http).await?;
     let service = format!("load.storm.{}", std::process::id());
     let board = Arc::new(PushTracker::new(plan.clients));
-    let mut owners: VecDeque<(u32, Sdk)> = VecDeque::new();
+    let mut owners: VecDeque<(u32, SdkClient)> = VecDeque::new();
     for (instance, mut sdk) in
         (0..).zip(open_many(plan.instances as usize, &http, &|_| ignore_pushes()).await?)
     {
@@ -244,7 +244,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
         waiting.retain(|client| match board.completion_time_us(*client, plan.instances) {
             None => true,
             Some(at_us) => {
-                record(&mut settled, Duration::from_micros(at_us.saturating_sub(last_us)));
+                record_latency(&mut settled, Duration::from_micros(at_us.saturating_sub(last_us)));
                 false
             }
         });
@@ -299,8 +299,8 @@ async fn restart_all(
     plan: &StormPlan,
     http: &[SocketAddr],
     service: &str,
-    mut owners: VecDeque<(u32, Sdk)>,
-) -> anyhow::Result<Vec<Sdk>> {
+    mut owners: VecDeque<(u32, SdkClient)>,
+) -> anyhow::Result<Vec<SdkClient>> {
     let started = Instant::now();
     let gap = plan.duration / plan.instances.max(1);
     let mut restarting = JoinSet::new();
@@ -308,7 +308,7 @@ async fn restart_all(
     while let Some((instance, old)) = owners.pop_front() {
         sleep_until(started + gap * instance).await;
         while restarting.len() >= CONCURRENT_RESTARTS_MAX {
-            let one: anyhow::Result<Sdk> = restarting
+            let one: anyhow::Result<SdkClient> = restarting
                 .join_next()
                 .await
                 .context("no restart is in progress")??;
@@ -321,7 +321,7 @@ async fn restart_all(
         let old_count = plan.instances;
         restarting.spawn(async move {
             drop(old);
-            let mut sdk = timeout(CONNECT_TIMEOUT, Sdk::open(address, ignore_pushes()))
+            let mut sdk = timeout(CONNECT_TIMEOUT, SdkClient::open(address, ignore_pushes()))
                 .await
                 .context("connection timed out")??;
             register(&mut sdk, &service, instance + old_count, &[]).await?;
@@ -341,7 +341,7 @@ mod tests {
     use super::*;
     use crate::naming::ip;
 
-    fn push(instances: &[u32]) -> Payload {
+    fn push_payload(instances: &[u32]) -> Payload {
         let instance = |number: &u32| Instance {
             ip: ip(*number).to_string().into(),
             ..Default::default()
@@ -353,7 +353,7 @@ mod tests {
             },
             ..Default::default()
         };
-        Payload::decode(proto::nacos::payload(&push)).expect("a payload")
+        Payload::decode(proto::nacos::encode_payload(&push)).expect("a payload")
     }
 
     #[test]
@@ -361,13 +361,13 @@ mod tests {
         let board = PushTracker::new(2);
         assert_eq!(board.completion_time_us(0, 2), None);
         for wrong in [&[0, 3][..], &[1, 2, 3], &[2]] {
-            board.record_push(0, &push(wrong));
+            board.record_push(0, &push_payload(wrong));
             assert_eq!(board.completion_time_us(0, 2), None, "{wrong:?}");
         }
-        board.record_push(0, &push(&[2, 3]));
+        board.record_push(0, &push_payload(&[2, 3]));
         assert!(board.completion_time_us(0, 2).is_some());
         assert_eq!(board.completion_time_us(1, 2), None);
-        board.record_push(0, &push(&[]));
+        board.record_push(0, &push_payload(&[]));
         let counts = [&board.pushes, &board.empty, &board.fewest].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(counts, [5, 1, 0]);
     }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_code, list_request};
 use crate::figures::Errors;
-use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::http::Connection;
 use crate::run::{
     CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
@@ -38,25 +38,25 @@ const VERIFIED_SERVICES_MAX: usize = 2_000;
 
 /// Assignment of instances to services.
 #[derive(Debug, Clone)]
-pub(crate) struct Layout {
+pub(crate) struct InstanceLayout {
     prefix: String,
     /// Number of connections that register new instances in the same service at the same time.
-    side_by_side: u32,
+    writers_per_service: u32,
     groups: u32,
 }
 
-impl Layout {
+impl InstanceLayout {
     pub(crate) fn new(plan: &Plan) -> Self {
         let connections = u32::try_from(plan.connections.max(1)).unwrap_or(u32::MAX);
         let groups = connections.div_ceil(INSTANCES_PER_SERVICE);
         Self {
-            prefix: format!("load.{}.{:x}", plan.work.name(), plan.seed),
-            side_by_side: connections.div_ceil(groups),
+            prefix: format!("load.{}.{:x}", plan.workload.name(), plan.seed),
+            writers_per_service: connections.div_ceil(groups),
             groups,
         }
     }
 
-    fn service(&self, number: u32) -> String {
+    fn service_name(&self, number: u32) -> String {
         format!("{}.{number}", self.prefix)
     }
 
@@ -64,7 +64,7 @@ impl Layout {
     /// since a gRPC connection can have only one instance per service.
     fn new_instance(&self, connection: u32, turn: u32) -> (u32, u32) {
         let service = turn.wrapping_mul(self.groups) + connection % self.groups;
-        let instance = service.wrapping_mul(self.side_by_side) + connection / self.groups;
+        let instance = service.wrapping_mul(self.writers_per_service) + connection / self.groups;
         (service, instance)
     }
 
@@ -74,7 +74,7 @@ impl Layout {
     }
 
     /// Number of services that are filled before the run, with `keys` instances in total.
-    fn services(plan: &Plan) -> u32 {
+    fn service_count(plan: &Plan) -> u32 {
         plan.keys.div_ceil(INSTANCES_PER_SERVICE).max(1)
     }
 }
@@ -82,8 +82,8 @@ impl Layout {
 /// State of one connection.
 #[derive(Debug)]
 pub(crate) struct NamingClientState {
-    layout: Layout,
-    work: Workload,
+    layout: InstanceLayout,
+    workload: Workload,
     check: VerificationLevel,
     number: u32,
     connections: u32,
@@ -99,12 +99,12 @@ pub(crate) struct NamingClientState {
 impl NamingClientState {
     pub(crate) fn new(plan: &Plan, number: usize, authority: &str) -> Self {
         Self {
-            layout: Layout::new(plan),
-            work: plan.work,
+            layout: InstanceLayout::new(plan),
+            workload: plan.workload,
             check: plan.check,
             number: u32::try_from(number).unwrap_or(0),
             connections: u32::try_from(plan.connections.max(1)).unwrap_or(u32::MAX),
-            services: Layout::services(plan),
+            services: InstanceLayout::service_count(plan),
             authority: authority.to_owned(),
             request: Vec::new(),
             seen: HashMap::new(),
@@ -119,7 +119,7 @@ impl NamingClientState {
         turn: u32,
         roll: u32,
     ) -> Result<(), OperationError> {
-        let (service, instance) = match self.work {
+        let (service, instance) = match self.workload {
             Workload::Register => self.layout.new_instance(self.number, turn),
             Workload::Beat => {
                 let all = self.services * INSTANCES_PER_SERVICE;
@@ -128,25 +128,25 @@ impl NamingClientState {
             }
             _ => (roll % self.services, 0),
         };
-        let name = self.layout.service(service);
+        let name = self.layout.service_name(service);
         let registration = Registration {
             service: &name,
             instance,
             metadata: "",
         };
-        match self.work {
+        match self.workload {
             Workload::Register => registration.register(&mut self.request, &self.authority),
             Workload::Beat => registration.heartbeat(&mut self.request, &self.authority),
             _ => list_request(&mut self.request, &self.authority, &name),
         }
-        let answer = connection.exchange(&self.request).await?;
-        let right = match self.work {
-            Workload::Register => answer.body == b"ok",
-            Workload::Beat => heartbeat_code(answer.body) == Some(10200),
-            _ => is_correct_list_response(&mut self.seen, self.check, service, answer.body),
+        let response = connection.exchange(&self.request).await?;
+        let right = match self.workload {
+            Workload::Register => response.body == b"ok",
+            Workload::Beat => heartbeat_code(response.body) == Some(10200),
+            _ => is_correct_list_response(&mut self.seen, self.check, service, response.body),
         };
-        check_response(answer.status, answer.body, right)?;
-        if self.work == Workload::Register {
+        check_response(response.status, response.body, right)?;
+        if self.workload == Workload::Register {
             self.registered.push((Instant::now(), turn));
         }
         Ok(())
@@ -155,41 +155,41 @@ impl NamingClientState {
     /// Sends one request over gRPC.
     pub(crate) async fn send_grpc_request(
         &mut self,
-        sdk: &mut Sdk,
+        sdk: &mut SdkClient,
         turn: u32,
         roll: u32,
     ) -> Result<(), OperationError> {
-        if self.work == Workload::GrpcRegister {
+        if self.workload == Workload::GrpcRegister {
             let (service, instance) = self.layout.new_instance(self.number, turn);
-            let name = self.layout.service(service);
+            let name = self.layout.service_name(service);
             register_over_grpc(sdk, &name, instance).await?;
             self.registered.push((Instant::now(), turn));
             return Ok(());
         }
         let service = roll % self.services;
-        let name = self.layout.service(service);
+        let name = self.layout.service_name(service);
         let request = ServiceQueryRequest {
             namespace: super::NAMESPACE.into(),
             service_name: name.as_str().into(),
             group_name: GROUP.into(),
             ..Default::default()
         };
-        let answer = sdk.send_request(&request).await?;
-        let Some(seen) = self.seen.get(&service).filter(|seen| *seen == answer.json()) else {
-            return self.read_query(service, &answer);
+        let response = sdk.send_request(&request).await?;
+        let Some(seen) = self.seen.get(&service).filter(|seen| *seen == response.json()) else {
+            return self.check_query_response(service, &response);
         };
         debug_assert!(!seen.is_empty(), "only correct responses are kept");
         Ok(())
     }
 
-    fn read_query(&mut self, service: u32, answer: &Payload) -> Result<(), OperationError> {
-        let found: QueryServiceResponse<'_> = parse_success(answer).map_err(classify_call_error)?;
+    fn check_query_response(&mut self, service: u32, response: &Payload) -> Result<(), OperationError> {
+        let found: QueryServiceResponse<'_> = parse_success(response).map_err(classify_call_error)?;
         let listed = found.service_info.map(InstanceList::from_service_info);
         if listed.is_some_and(|listed| is_expected_list(self.check, service, &listed)) {
-            self.seen.insert(service, answer.json().to_vec());
+            self.seen.insert(service, response.json().to_vec());
             return Ok(());
         }
-        let shown = String::from_utf8_lossy(answer.json().get(..200).unwrap_or(answer.json())).into_owned();
+        let shown = String::from_utf8_lossy(response.json().get(..200).unwrap_or(response.json())).into_owned();
         Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }
 
@@ -202,14 +202,14 @@ impl NamingClientState {
     }
 }
 
-async fn register_over_grpc(sdk: &mut Sdk, service: &str, instance: u32) -> Result<(), OperationError> {
+async fn register_over_grpc(sdk: &mut SdkClient, service: &str, instance: u32) -> Result<(), OperationError> {
     let registration = Registration {
         service,
         instance,
         metadata: "",
     };
-    let answer = sdk.send_request(&registration.message(REGISTER, &[])).await?;
-    parse_success::<InstanceResponse<'_>>(&answer).map_err(classify_call_error)?;
+    let response = sdk.send_request(&registration.grpc_request(REGISTER, &[])).await?;
+    parse_success::<InstanceResponse<'_>>(&response).map_err(classify_call_error)?;
     Ok(())
 }
 
@@ -224,7 +224,7 @@ fn is_correct_list_response(
     if seen.get(&service).is_some_and(|seen| seen == body) {
         return true;
     }
-    let right = InstanceList::read(body).is_ok_and(|listed| is_expected_list(check, service, &listed));
+    let right = InstanceList::parse(body).is_ok_and(|listed| is_expected_list(check, service, &listed));
     if right {
         seen.insert(service, body.to_vec());
     }
@@ -236,7 +236,7 @@ fn is_expected_list(check: VerificationLevel, service: u32, listed: &InstanceLis
         VerificationLevel::Content => listed
             .instances()
             .into_iter()
-            .eq(Layout::prefilled_instances(service)),
+            .eq(InstanceLayout::prefilled_instances(service)),
         VerificationLevel::Length => listed.hosts.len() == INSTANCES_PER_SERVICE as usize,
     }
 }
@@ -244,24 +244,24 @@ fn is_expected_list(check: VerificationLevel, service: u32, listed: &InstanceLis
 /// Connections that own the instances that a run queries. Dropping them removes the instances.
 #[derive(Debug, Default)]
 pub(crate) struct PrefilledInstances {
-    _owners: Vec<Sdk>,
+    _owners: Vec<SdkClient>,
 }
 
 /// Registers the instances for the heartbeats or list queries of the run, and waits until every address has them.
-pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Result<PrefilledInstances> {
-    let layout = Layout::new(plan);
-    if plan.check == VerificationLevel::Length || plan.work.is_register() {
+pub(crate) async fn prefill_instances(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Result<PrefilledInstances> {
+    let layout = InstanceLayout::new(plan);
+    if plan.check == VerificationLevel::Length || plan.workload.is_register() {
         return Ok(PrefilledInstances::default());
     }
-    let services = Layout::services(plan);
+    let services = InstanceLayout::service_count(plan);
     let mut owners = Vec::new();
-    if plan.work == Workload::Beat {
+    if plan.workload == Workload::Beat {
         send_for_each_instance(
             plan,
             addresses,
             services,
             |layout, service, host, out, authority| {
-                let name = layout.service(service);
+                let name = layout.service_name(service);
                 let registration = Registration {
                     service: &name,
                     instance: service * INSTANCES_PER_SERVICE + host,
@@ -277,12 +277,12 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
             let address = grpc_address(addresses[host as usize % addresses.len()]);
             let mut sdk = timeout(
                 REQUEST_TIMEOUT,
-                Sdk::open_with_options(ClientOptions::NAMING, address, ignore_pushes()),
+                SdkClient::open_with_options(ClientOptions::NAMING, address, ignore_pushes()),
             )
             .await
             .context("connection timed out")??;
             for service in 0..services {
-                let name = layout.service(service);
+                let name = layout.service_name(service);
                 let registered = register_over_grpc(&mut sdk, &name, service * INSTANCES_PER_SERVICE + host);
                 let registered = timeout(REQUEST_TIMEOUT, registered)
                     .await
@@ -293,7 +293,7 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
             owners.push(sdk);
         }
     }
-    let expected = (0..services).map(|service| (service, Layout::prefilled_instances(service).collect()));
+    let expected = (0..services).map(|service| (service, InstanceLayout::prefilled_instances(service).collect()));
     let errors = wait_until_listed(&layout, addresses, expected.collect()).await?;
     anyhow::ensure!(
         errors.total() == 0,
@@ -314,7 +314,7 @@ pub(crate) async fn verify_registrations(
     for (at, service, instance) in parts.flat_map(NamingClientState::acknowledged_registrations) {
         // Over HTTP no heartbeats are sent, so old instances have expired. Over gRPC the connections keep the instances
         // alive.
-        if plan.work == Workload::GrpcRegister || started.duration_since(at) < VERIFIED_AGE_MAX {
+        if plan.workload == Workload::GrpcRegister || started.duration_since(at) < VERIFIED_AGE_MAX {
             expected.entry(service).or_default().push(instance);
         }
     }
@@ -328,12 +328,12 @@ pub(crate) async fn verify_registrations(
             instances.sort_unstable();
             (service, instances)
         });
-    wait_until_listed(&Layout::new(plan), addresses, picked.collect()).await
+    wait_until_listed(&InstanceLayout::new(plan), addresses, picked.collect()).await
 }
 
 /// Waits until each address lists all these instances for each of these services.
 async fn wait_until_listed(
-    layout: &Layout,
+    layout: &InstanceLayout,
     addresses: &[SocketAddr],
     expected: Vec<(u32, Vec<u32>)>,
 ) -> anyhow::Result<Errors> {
@@ -345,13 +345,13 @@ async fn wait_until_listed(
             let mut connection = Connection::open(*address).await?;
             for (service, instances) in expected.iter().skip(helper).step_by(SETUP_CONCURRENCY) {
                 let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-                list_request(&mut request, &address.to_string(), &layout.service(*service));
+                list_request(&mut request, &address.to_string(), &layout.service_name(*service));
                 loop {
-                    let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
+                    let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
                         .await
                         .context("the verification request timed out")??;
-                    let found = match answer.status {
-                        200 => InstanceList::read(answer.body)?.instances(),
+                    let found = match response.status {
+                        200 => InstanceList::parse(response.body)?.instances(),
                         _ => Vec::new(),
                     };
                     let lost: Vec<u32> = instances
@@ -374,7 +374,7 @@ async fn wait_until_listed(
         for (service, lost) in join_all(missing).await?.into_iter().flatten() {
             errors.lost += lost.len() as u64;
             errors.first.get_or_insert_with(|| {
-                let name = layout.service(service);
+                let name = layout.service_name(service);
                 format!("{lost:?} of {name} were acknowledged but are missing on {address}")
             });
         }
@@ -392,10 +392,10 @@ pub(crate) async fn remove_registered_instances(
     if plan.check == VerificationLevel::Length {
         return Ok(());
     }
-    match plan.work {
+    match plan.workload {
         Workload::Beat => {
-            let deregister = |layout: &Layout, service, host, out: &mut Vec<u8>, authority: &str| {
-                let name = layout.service(service);
+            let deregister = |layout: &InstanceLayout, service, host, out: &mut Vec<u8>, authority: &str| {
+                let name = layout.service_name(service);
                 let registration = Registration {
                     service: &name,
                     instance: service * INSTANCES_PER_SERVICE + host,
@@ -403,7 +403,7 @@ pub(crate) async fn remove_registered_instances(
                 };
                 registration.deregister(out, authority);
             };
-            send_for_each_instance(plan, addresses, Layout::services(plan), deregister).await
+            send_for_each_instance(plan, addresses, InstanceLayout::service_count(plan), deregister).await
         }
         Workload::Register => deregister_all(plan, addresses, &parts).await,
         Workload::GrpcRegister => wait_until_deregistered(plan, addresses, &parts).await,
@@ -416,25 +416,25 @@ async fn deregister_all(
     addresses: &[SocketAddr],
     parts: &[NamingClientState],
 ) -> anyhow::Result<()> {
-    let layout = &Layout::new(plan);
+    let layout = &InstanceLayout::new(plan);
     let of_part = parts.iter().enumerate().map(|(number, part)| async move {
         let address = addresses[number % addresses.len()];
         let mut connection = Connection::open(address).await?;
         let mut request = Vec::new();
         for (_, service, instance) in part.acknowledged_registrations() {
-            let name = layout.service(service);
+            let name = layout.service_name(service);
             let registration = Registration {
                 service: &name,
                 instance,
                 metadata: "",
             };
             registration.deregister(&mut request, &address.to_string());
-            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
+            let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             anyhow::ensure!(
-                answer.status == 200,
+                response.status == 200,
                 "deregister: {} {}",
-                answer.status,
-                answer.text()
+                response.status,
+                response.text()
             );
         }
         anyhow::Ok(())
@@ -448,7 +448,7 @@ async fn wait_until_deregistered(
     addresses: &[SocketAddr],
     parts: &[NamingClientState],
 ) -> anyhow::Result<()> {
-    let layout = Layout::new(plan);
+    let layout = InstanceLayout::new(plan);
     let mut request = Vec::new();
     for (_, service, _) in parts
         .iter()
@@ -456,10 +456,10 @@ async fn wait_until_deregistered(
     {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         let mut connection = Connection::open(addresses[0]).await?;
-        list_request(&mut request, &addresses[0].to_string(), &layout.service(service));
+        list_request(&mut request, &addresses[0].to_string(), &layout.service_name(service));
         while Instant::now() < deadline {
-            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
-            if InstanceList::read(answer.body).is_ok_and(|listed| listed.hosts.is_empty()) {
+            let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
+            if InstanceList::parse(response.body).is_ok_and(|listed| listed.hosts.is_empty()) {
                 break;
             }
             sleep(RECONNECT_DELAY).await;
@@ -473,9 +473,9 @@ async fn send_for_each_instance(
     plan: &Plan,
     addresses: &[SocketAddr],
     services: u32,
-    write: impl Fn(&Layout, u32, u32, &mut Vec<u8>, &str),
+    write: impl Fn(&InstanceLayout, u32, u32, &mut Vec<u8>, &str),
 ) -> anyhow::Result<()> {
-    let (layout, write) = (&Layout::new(plan), &write);
+    let (layout, write) = (&InstanceLayout::new(plan), &write);
     let helpers = (0..SETUP_CONCURRENCY).map(|helper| async move {
         let address = addresses[helper % addresses.len()];
         let mut connection = Connection::open(address).await?;
@@ -486,12 +486,12 @@ async fn send_for_each_instance(
         {
             let (service, host) = (number / INSTANCES_PER_SERVICE, number % INSTANCES_PER_SERVICE);
             write(layout, service, host, &mut request, &address.to_string());
-            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
+            let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             anyhow::ensure!(
-                answer.status == 200,
+                response.status == 200,
                 "request outside the measured phase failed: {} {}",
-                answer.status,
-                answer.text()
+                response.status,
+                response.text()
             );
         }
         anyhow::Ok(())
@@ -510,7 +510,7 @@ mod tests {
     fn new_instances_are_unique_with_one_per_connection_and_service() {
         for connections in [1_usize, 5, 10, 11, 32, 256] {
             let plan = Plan::for_test(Workload::Register, connections, 100);
-            let layout = Layout::new(&plan);
+            let layout = InstanceLayout::new(&plan);
             let mut all = BTreeSet::new();
             for connection in 0..u32::try_from(connections).expect("small") {
                 let mut services = BTreeSet::new();
@@ -526,7 +526,7 @@ mod tests {
     #[test]
     fn list_with_missing_or_foreign_instance_is_wrong() {
         let mut seen = HashMap::new();
-        let right = list_json("s", Layout::prefilled_instances(3));
+        let right = list_json("s", InstanceLayout::prefilled_instances(3));
         for _ in 0..2 {
             assert!(is_correct_list_response(
                 &mut seen,
@@ -535,14 +535,14 @@ mod tests {
                 right.as_bytes()
             ));
         }
-        let short = list_json("s", Layout::prefilled_instances(3).skip(1));
+        let short = list_json("s", InstanceLayout::prefilled_instances(3).skip(1));
         assert!(!is_correct_list_response(
             &mut seen,
             VerificationLevel::Content,
             3,
             short.as_bytes()
         ));
-        let stranger = list_json("s", Layout::prefilled_instances(3).skip(1).chain([99]));
+        let stranger = list_json("s", InstanceLayout::prefilled_instances(3).skip(1).chain([99]));
         assert!(!is_correct_list_response(
             &mut seen,
             VerificationLevel::Content,
@@ -593,7 +593,7 @@ mod tests {
             .send_http_request(&mut connection, 0, 5)
             .await;
         assert!(matches!(wrong, Err(OperationError::Wrong(_))));
-        let mut sdk = Sdk::open(grpc_address(address), ignore_pushes())
+        let mut sdk = SdkClient::open(grpc_address(address), ignore_pushes())
             .await
             .expect("registers");
         for work in [Workload::GrpcRegister, Workload::GrpcQuery] {

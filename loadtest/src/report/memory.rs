@@ -83,12 +83,12 @@ async fn instances(options: &ReportOptions, server: &RunningServer) -> anyhow::R
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),
         pids: server.pids(),
-        over: RegistrationProtocol::Grpc,
+        protocol: RegistrationProtocol::Grpc,
         instances,
         services: instances.div_ceil(10),
         connections: 20,
         settle: options.settle,
-        rest: Duration::ZERO,
+        idle_period: Duration::ZERO,
     };
     let full = fill(plan).await?.finish();
     anyhow::ensure!(
@@ -104,7 +104,7 @@ async fn listeners(options: &ReportOptions, server: &RunningServer) -> anyhow::R
         address: server.addresses[0].parse()?,
         pids: server.pids(),
         scale: options.memory_items as f64 / (LISTENERS_PER_CLIENT * capacity::WATCHING_CLIENTS) as f64,
-        each: Some(LISTENERS_PER_CLIENT),
+        items_per_owner: Some(LISTENERS_PER_CLIENT),
         own_names: false,
         metadata_bytes: 0,
         offers_gzip: false,

@@ -123,11 +123,11 @@ async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> boo
     is_steady(&rates)
 }
 
-pub(super) fn plan(server: &RunningServer, work: Workload, duration: Duration, round: usize) -> Plan {
+pub(super) fn plan(server: &RunningServer, workload: Workload, duration: Duration, round: usize) -> Plan {
     Plan {
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),
-        work,
+        workload,
         connections: 32,
         duration,
         warm_up: duration / 5,
@@ -136,7 +136,7 @@ pub(super) fn plan(server: &RunningServer, work: Workload, duration: Duration, r
         rate: None,
         check: server.peer.check,
         // Each measurement has its own keys, so that no publish repeats the stored content.
-        seed: (round * OPERATIONS.len()) as u64 + work as u64,
+        seed: (round * OPERATIONS.len()) as u64 + workload as u64,
         pids: server.pids(),
         sync_metric: server.peer.sync_metric.clone(),
     }

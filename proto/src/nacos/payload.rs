@@ -39,7 +39,7 @@ pub enum PayloadError {
     Protobuf(#[from] prost::DecodeError),
     /// The announced length of a field exceeds the rest of the message.
     #[error("invalid Nacos payload: field length {length} exceeds the remaining length {left}")]
-    BrokenOff {
+    Truncated {
         /// Announced length.
         length: u64,
         /// Remaining bytes.
@@ -47,7 +47,7 @@ pub enum PayloadError {
     },
     /// The type, the address or a header is not UTF-8.
     #[error("invalid Nacos payload: the type, address or a header is not valid UTF-8")]
-    NotText,
+    InvalidUtf8,
     /// There are more than [`HEADERS_MAX`] headers.
     #[error("the payload has more than {HEADERS_MAX} headers")]
     TooManyHeaders,
@@ -95,13 +95,13 @@ impl Payload {
     fn decode_metadata(&mut self, bytes: &[u8], range: Range<usize>) -> Result<(), PayloadError> {
         for_each_field(bytes, range, |number, value| {
             match number {
-                3 => self.type_name = text(bytes, value)?,
+                3 => self.type_name = validate_utf8(bytes, value)?,
                 7 => {
                     let (mut key, mut header) = (0..0, 0..0);
                     for_each_field(bytes, value, |number, part| {
                         match number {
-                            1 => key = text(bytes, part)?,
-                            2 => header = text(bytes, part)?,
+                            1 => key = validate_utf8(bytes, part)?,
+                            2 => header = validate_utf8(bytes, part)?,
                             _ => {}
                         }
                         Ok(())
@@ -111,7 +111,7 @@ impl Payload {
                     }
                     self.headers.push((key, header));
                 }
-                8 => self.client_ip = text(bytes, value)?,
+                8 => self.client_ip = validate_utf8(bytes, value)?,
                 _ => {}
             }
             Ok(())
@@ -121,13 +121,13 @@ impl Payload {
     /// Simple name of the message type. It may be empty; no handler has that name.
     #[must_use]
     pub fn type_name(&self) -> &str {
-        self.str(&self.type_name)
+        self.str_at(&self.type_name)
     }
 
     /// The client's address as the client itself reports it; may be empty.
     #[must_use]
     pub fn client_ip(&self) -> &str {
-        self.str(&self.client_ip)
+        self.str_at(&self.client_ip)
     }
 
     /// Value of a header, matched case-insensitively. If there are several, the last one wins.
@@ -135,14 +135,14 @@ impl Payload {
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut backwards = self.headers.iter().rev();
         backwards
-            .find(|(key, _)| self.str(key).eq_ignore_ascii_case(name))
-            .map(|(_, value)| self.str(value))
+            .find(|(key, _)| self.str_at(key).eq_ignore_ascii_case(name))
+            .map(|(_, value)| self.str_at(value))
     }
 
     /// All headers in the received order.
     pub fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
         let headers = self.headers.iter();
-        headers.map(|(key, value)| (self.str(key), self.str(value)))
+        headers.map(|(key, value)| (self.str_at(key), self.str_at(value)))
     }
 
     /// The JSON text, not checked; may be empty.
@@ -176,7 +176,7 @@ impl Payload {
 
     /// Returns a string of the message. It was validated when it was received. Skipping the second check would need
     /// `unsafe` and save only nanoseconds.
-    fn str(&self, range: &Range<usize>) -> &str {
+    fn str_at(&self, range: &Range<usize>) -> &str {
         let bytes = self.bytes.get(range.clone()).unwrap_or_default();
         std::str::from_utf8(bytes).unwrap_or_default()
     }
@@ -199,7 +199,7 @@ fn for_each_field(
         let length = encoding::decode_varint(&mut rest)?;
         let left = rest.len();
         let Some(taken) = usize::try_from(length).ok().filter(|taken| *taken <= left) else {
-            return Err(PayloadError::BrokenOff { length, left });
+            return Err(PayloadError::Truncated { length, left });
         };
         let start = end - left;
         rest.advance(taken);
@@ -209,10 +209,10 @@ fn for_each_field(
 }
 
 /// Returns the range if its bytes are UTF-8.
-fn text(bytes: &[u8], range: Range<usize>) -> Result<Range<usize>, PayloadError> {
+fn validate_utf8(bytes: &[u8], range: Range<usize>) -> Result<Range<usize>, PayloadError> {
     match std::str::from_utf8(bytes.get(range.clone()).unwrap_or_default()) {
         Ok(_) => Ok(range),
-        Err(_) => Err(PayloadError::NotText),
+        Err(_) => Err(PayloadError::InvalidUtf8),
     }
 }
 
@@ -298,7 +298,7 @@ pub fn request_payload<M: Message>(message: &M, headers: &[(&str, &str)], client
 
 /// Encodes a message without the gRPC prefix.
 #[must_use]
-pub fn payload<M: Message>(message: &M) -> Bytes {
+pub fn encode_payload<M: Message>(message: &M) -> Bytes {
     encode(message, &[], "", false, None)
 }
 
@@ -350,24 +350,24 @@ fn encode_with_type_name<M: Message>(
         buffer: &mut buffer,
         start: gap,
     };
-    front.field(2, json_bytes);
-    front.field(3, json_bytes + gap - front.start);
+    front.prepend_field_header(2, json_bytes);
+    front.prepend_field_header(3, json_bytes + gap - front.start);
     let metadata_end = front.start;
     if !client_ip.is_empty() {
-        front.text(8, client_ip);
+        front.prepend_string_field(8, client_ip);
     }
     for (key, value) in headers.iter().rev() {
         let header_end = front.start;
-        front.text(2, value);
-        front.text(1, key);
-        front.field(7, header_end - front.start);
+        front.prepend_string_field(2, value);
+        front.prepend_string_field(1, key);
+        front.prepend_field_header(7, header_end - front.start);
     }
-    front.text(3, type_name);
-    front.field(2, metadata_end - front.start);
+    front.prepend_string_field(3, type_name);
+    front.prepend_field_header(2, metadata_end - front.start);
     if framed {
         let length = u32::try_from(json_bytes + gap - front.start).expect("the message length fits in u32");
-        front.bytes(&length.to_be_bytes());
-        front.bytes(&[0]);
+        front.prepend_bytes(&length.to_be_bytes());
+        front.prepend_bytes(&[0]);
     }
     let start = front.start;
     Bytes::from(buffer).slice(start..)
@@ -384,25 +384,25 @@ struct BackwardWriter<'x> {
 }
 
 impl BackwardWriter<'_> {
-    fn bytes(&mut self, bytes: &[u8]) {
+    fn prepend_bytes(&mut self, bytes: &[u8]) {
         let from = self.start - bytes.len();
         self.buffer[from..self.start].copy_from_slice(bytes);
         self.start = from;
     }
 
-    fn text(&mut self, number: u8, text: &str) {
-        self.bytes(text.as_bytes());
-        self.field(number, text.len());
+    fn prepend_string_field(&mut self, number: u8, text: &str) {
+        self.prepend_bytes(text.as_bytes());
+        self.prepend_field_header(number, text.len());
     }
 
     /// Writes the number and length of a field. The number must be below 16, so that it takes one byte.
-    fn field(&mut self, number: u8, length: usize) {
+    fn prepend_field_header(&mut self, number: u8, length: usize) {
         assert!((1..16).contains(&number));
         let mut varint = [0; 10];
         let mut unwritten: &mut [u8] = &mut varint;
         encoding::encode_varint(length as u64, &mut unwritten);
         let written = encoding::encoded_len_varint(length as u64);
-        self.bytes(&varint[..written]);
-        self.bytes(&[(number << 3) | 2]);
+        self.prepend_bytes(&varint[..written]);
+        self.prepend_bytes(&[(number << 3) | 2]);
     }
 }

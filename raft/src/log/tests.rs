@@ -8,7 +8,7 @@ use super::Log;
 use crate::entry::{Entry, EntryKind};
 use crate::recovered::RecoveredState;
 use crate::types::{EntryId, Index, LogBase, Term};
-use crate::writes::Writes;
+use crate::writes::WriteTracker;
 
 /// A minimal reference model of the log.
 struct Model {
@@ -202,7 +202,7 @@ fn recovered_entries_of_unknown_size_are_compacted_gradually() {
 /// again. The completion of the first write must not count for them. See `Bug::R13`.
 #[test]
 fn write_completion_of_overwritten_entry_is_ignored() {
-    let mut writes = Writes::new(crate::types::HardState::default(), Index(4));
+    let mut writes = WriteTracker::new(crate::types::HardState::default(), Index(4));
     let first = writes.submit(None, Index(6));
     writes.truncate_from(Index(5));
     let second = writes.submit(None, Index(5));

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     Body, Boot, Config, Configuration, Effects, Entry, EntryKind, HardState, Identity, Incarnation, Index,
-    Input, Load, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId,
+    Input, LoadRequest, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId,
     Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Term,
 };
 
@@ -281,8 +281,8 @@ impl Cluster {
             }
             let node = self.nodes.get_mut(&id).unwrap();
             for load in effects.load {
-                let answer = serve_load(&node.disk, load);
-                node.raft.step(answer);
+                let response = serve_disk_read(&node.disk, load);
+                node.raft.step(response);
             }
             if let Some(last) = effects.apply.last().map(Entry::index) {
                 let commands = effects
@@ -332,10 +332,10 @@ impl Cluster {
     /// while held.
     pub(crate) fn set_snapshots_paused(&mut self, id: u64, is_held: bool) -> usize {
         let node = self.nodes.get_mut(&NodeId(id)).unwrap();
-        let made = node.held_snapshots.take().unwrap_or_default();
+        let created = node.held_snapshots.take().unwrap_or_default();
         node.held_snapshots = is_held.then(Vec::new);
-        let count = made.len();
-        for done in made {
+        let count = created.len();
+        for done in created {
             self.step(id, done);
         }
         count
@@ -344,10 +344,10 @@ impl Cluster {
     fn run_snapshot_work(&mut self, id: NodeId, work: SnapshotWork) {
         let node = self.nodes.get_mut(&id).unwrap();
         let done = match work {
-            SnapshotWork::Make { .. } => {
+            SnapshotWork::Create { .. } => {
                 let (meta, file) = create_snapshot(&node.disk, &node.raft);
                 node.disk.snapshot = Some((meta.clone(), file));
-                Input::SnapshotMade(Some(meta))
+                Input::SnapshotCreated(Some(meta))
             }
             SnapshotWork::Install(meta) => {
                 let (held, file) = node.disk.snapshot.clone().unwrap();
@@ -437,11 +437,11 @@ impl Cluster {
     }
 
     pub(crate) fn propose(&mut self, id: u64, payloads: &[&str]) {
-        let proposals = payloads.iter().map(|payload| self.proposal(payload)).collect();
+        let proposals = payloads.iter().map(|payload| self.new_proposal(payload)).collect();
         self.step(id, Input::Propose(proposals));
     }
 
-    pub(crate) fn proposal(&mut self, payload: &str) -> Proposal {
+    pub(crate) fn new_proposal(&mut self, payload: &str) -> Proposal {
         let id = ProposalId(self.next_id);
         self.next_id += 1;
         Proposal {
@@ -482,8 +482,8 @@ impl Cluster {
     }
 }
 
-fn serve_load(disk: &Disk, load: Load) -> Input {
-    let result = match load.what {
+fn serve_disk_read(disk: &Disk, load: LoadRequest) -> Input {
+    let result = match load.target {
         LoadTarget::Entries { range, bytes_max } => {
             let mut entries: Vec<Entry> = Vec::new();
             let mut bytes = 0;
@@ -573,7 +573,7 @@ pub(crate) fn describe_effects(effects: &Effects) -> Vec<String> {
         lines.push(format!("writes {}", describe_persist(persist)));
     }
     for load in &effects.load {
-        lines.push(match &load.what {
+        lines.push(match &load.target {
             LoadTarget::Entries { range, bytes_max } => {
                 format!("loads {}..{} max {bytes_max}", range.start, range.end)
             }
@@ -588,17 +588,17 @@ pub(crate) fn describe_effects(effects: &Effects) -> Vec<String> {
     for read in &effects.reads {
         lines.push(match read.result {
             Ok(index) => format!("read {} at {index}", read.id),
-            Err(refusal) => format!("read {} refused: {refusal}", read.id),
+            Err(rejection) => format!("read {} refused: {rejection}", read.id),
         });
     }
     for outcome in &effects.outcomes {
         lines.push(match outcome.result {
             Ok(id) => format!("proposal {} is {}@{}", outcome.id, id.index, id.term),
-            Err(refusal) => format!("proposal {} refused: {refusal}", outcome.id),
+            Err(rejection) => format!("proposal {} refused: {rejection}", outcome.id),
         });
     }
     match &effects.snapshot {
-        Some(SnapshotWork::Make { at_least }) => {
+        Some(SnapshotWork::Create { at_least }) => {
             lines.push(format!("makes a snapshot at {at_least} or later"))
         }
         Some(SnapshotWork::Install(meta)) => lines.push(format!("installs snapshot {}", meta.last.index)),
@@ -702,8 +702,8 @@ pub(crate) fn describe_message(message: &Message) -> String {
             append.commit
         ),
         Body::AppendReply(raft::AppendReply::Accepted { matched }) => format!("Accepted {matched}"),
-        Body::AppendReply(raft::AppendReply::Rejected { asked, hint }) => {
-            format!("Rejected {asked} hint {}@{}", hint.index, hint.term)
+        Body::AppendReply(raft::AppendReply::Rejected { previous_index, hint }) => {
+            format!("Rejected {previous_index} hint {}@{}", hint.index, hint.term)
         }
         Body::AppendReply(raft::AppendReply::NoSpace) => "NoSpace".to_owned(),
         Body::Heartbeat(beat) => format!("Heartbeat {} commit {}", beat.round, beat.commit),
@@ -725,7 +725,7 @@ pub(crate) fn describe_message(message: &Message) -> String {
         Body::ReadIndex(ids) => format!("ReadIndex {} readers", ids.len()),
         Body::ReadIndexReply(reply) => match reply.result {
             Ok(index) => format!("ReadIndexReply {} readers at {index}", reply.ids.len()),
-            Err(refusal) => format!("ReadIndexReply {refusal}"),
+            Err(rejection) => format!("ReadIndexReply {rejection}"),
         },
         Body::TimeoutNow => "TimeoutNow".to_owned(),
         Body::Cleared(cleared) => format!("Cleared {}", cleared.suspicion),

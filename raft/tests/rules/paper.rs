@@ -150,18 +150,18 @@ fn entry_id(term: u64, index: u64) -> EntryId {
 /// Checksum-chained no-op entries with these terms, starting at index 1.
 fn entries(terms: &[u64]) -> Vec<Entry> {
     let mut previous = Checksum(0);
-    let mut made = Vec::new();
+    let mut created = Vec::new();
     for (index, term) in (1..).zip(terms) {
-        let entry = Entry::seal(
+        let entry = Entry::with_checksum(
             entry_id(*term, index),
             EntryKind::Command,
             Bytes::from_static(b"e"),
             previous,
         );
         previous = entry.checksum;
-        made.push(entry);
+        created.push(entry);
     }
-    made
+    created
 }
 
 /// An append request for a log with these terms, without its first `skip` entries.

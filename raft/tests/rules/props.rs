@@ -40,12 +40,12 @@ impl SeededRng {
     }
 }
 
-fn random_configuration(dice: &mut SeededRng) -> Configuration {
-    let mut configuration = Configuration::single_voter(member(1 + dice.next_below(9)));
-    for _ in 0..dice.next_below(9) {
-        let id = NodeId(1 + dice.next_below(9));
-        let address = "x".repeat(dice.next_below(40) as usize);
-        let incarnation = Incarnation(dice.next_boundary_biased());
+fn random_configuration(rng: &mut SeededRng) -> Configuration {
+    let mut configuration = Configuration::single_voter(member(1 + rng.next_below(9)));
+    for _ in 0..rng.next_below(9) {
+        let id = NodeId(1 + rng.next_below(9));
+        let address = "x".repeat(rng.next_below(40) as usize);
+        let incarnation = Incarnation(rng.next_boundary_biased());
         configuration.members.insert(
             id,
             Member {
@@ -54,10 +54,10 @@ fn random_configuration(dice: &mut SeededRng) -> Configuration {
                 address,
             },
         );
-        if dice.next_bool() {
+        if rng.next_bool() {
             configuration.voters.insert(id);
         }
-        if dice.next_below(3) == 0 {
+        if rng.next_below(3) == 0 {
             configuration.outgoing.insert(id);
         }
     }
@@ -72,12 +72,12 @@ fn naive_majority(voters: &BTreeSet<NodeId>, yes: &BTreeSet<NodeId>) -> bool {
 #[test]
 fn quorums_are_majorities_of_both_sets() {
     for seed in 0..2_000 {
-        let mut dice = SeededRng::new(seed);
-        let configuration = random_configuration(&mut dice);
-        let yes: BTreeSet<NodeId> = (1..=10).filter(|_| dice.next_bool()).map(NodeId).collect();
+        let mut rng = SeededRng::new(seed);
+        let configuration = random_configuration(&mut rng);
+        let yes: BTreeSet<NodeId> = (1..=10).filter(|_| rng.next_bool()).map(NodeId).collect();
         let no: BTreeSet<NodeId> = (1..=10)
             .map(NodeId)
-            .filter(|id| !yes.contains(id) && dice.next_bool())
+            .filter(|id| !yes.contains(id) && rng.next_bool())
             .collect();
         let has = |set: &BTreeSet<NodeId>| {
             naive_majority(&configuration.voters, set)
@@ -91,7 +91,7 @@ fn quorums_are_majorities_of_both_sets() {
         let possible: BTreeSet<NodeId> = (1..=10).map(NodeId).filter(|id| !no.contains(id)).collect();
         let expected = match (has(&yes), has(&possible)) {
             (true, _) => VoteTally::Won,
-            (false, true) => VoteTally::Open,
+            (false, true) => VoteTally::Pending,
             (false, false) => VoteTally::Lost,
         };
         let vote = |id: NodeId| (yes.contains(&id) || no.contains(&id)).then(|| yes.contains(&id));
@@ -102,9 +102,9 @@ fn quorums_are_majorities_of_both_sets() {
 #[test]
 fn quorum_value_is_highest_value_reached_by_quorum() {
     for seed in 0..2_000 {
-        let mut dice = SeededRng::new(seed);
-        let configuration = random_configuration(&mut dice);
-        let values: Vec<u64> = (0..=10).map(|_| dice.next_below(20)).collect();
+        let mut rng = SeededRng::new(seed);
+        let configuration = random_configuration(&mut rng);
+        let values: Vec<u64> = (0..=10).map(|_| rng.next_below(20)).collect();
         let value = |id: NodeId| values[id.0 as usize];
         let reached = |level: u64| configuration.has_quorum(|id| value(id) >= level);
         let expected = (0..=20).rev().find(|level| reached(*level));
@@ -115,8 +115,8 @@ fn quorum_value_is_highest_value_reached_by_quorum() {
 #[test]
 fn configurations_round_trip() {
     for seed in 0..2_000 {
-        let mut dice = SeededRng::new(seed);
-        let configuration = random_configuration(&mut dice);
+        let mut rng = SeededRng::new(seed);
+        let configuration = random_configuration(&mut rng);
         let bytes = configuration.encode();
         assert_eq!(Configuration::decode(&bytes), Ok(configuration), "seed {seed}");
     }
@@ -128,16 +128,16 @@ fn configurations_round_trip() {
 #[test]
 fn corrupt_configurations_are_rejected_or_canonical() {
     for seed in 0..5_000 {
-        let mut dice = SeededRng::new(seed);
-        let mut bytes = random_configuration(&mut dice).encode().to_vec();
-        for _ in 0..1 + dice.next_below(3) {
-            match dice.next_below(3) {
+        let mut rng = SeededRng::new(seed);
+        let mut bytes = random_configuration(&mut rng).encode().to_vec();
+        for _ in 0..1 + rng.next_below(3) {
+            match rng.next_below(3) {
                 0 => {
-                    let at = dice.next_below(bytes.len() as u64) as usize;
-                    bytes[at] ^= 1 << dice.next_below(8);
+                    let at = rng.next_below(bytes.len() as u64) as usize;
+                    bytes[at] ^= 1 << rng.next_below(8);
                 }
-                1 => bytes.truncate(1 + dice.next_below(bytes.len() as u64) as usize),
-                _ => bytes.push(dice.next_below(256) as u8),
+                1 => bytes.truncate(1 + rng.next_below(bytes.len() as u64) as usize),
+                _ => bytes.push(rng.next_below(256) as u8),
             }
         }
         if let Ok(decoded) = Configuration::decode(&bytes) {
@@ -156,21 +156,21 @@ fn arbitrary_messages_never_panic() {
 }
 
 fn receive_arbitrary_messages(seed: u64) {
-    let mut dice = SeededRng::new(seed);
+    let mut rng = SeededRng::new(seed);
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
-    if dice.next_bool() {
+    if rng.next_bool() {
         cluster.elect(1);
         cluster.propose(1, &["a", "b", "c"]);
         cluster.deliver_all_messages();
     }
-    let receiver = 1 + dice.next_below(2);
+    let receiver = 1 + rng.next_below(2);
     for _ in 0..200 {
-        match dice.next_below(10) {
-            0 => cluster.tick(receiver, 1 + dice.next_below(12) as u32),
+        match rng.next_below(10) {
+            0 => cluster.tick(receiver, 1 + rng.next_below(12) as u32),
             1 => cluster.propose(receiver, &["x"]),
             2 => cluster.read(receiver),
             _ => {
-                let message = random_message(&mut dice);
+                let message = random_message(&mut rng);
                 cluster.step(receiver, Input::Message(message));
             }
         }
@@ -179,28 +179,28 @@ fn receive_arbitrary_messages(seed: u64) {
     }
 }
 
-fn random_message(dice: &mut SeededRng) -> Message {
-    let id = NodeId(dice.next_below(5));
-    let incarnation = if dice.next_below(8) == 0 {
-        Incarnation(dice.next_boundary_biased())
+fn random_message(rng: &mut SeededRng) -> Message {
+    let id = NodeId(rng.next_below(5));
+    let incarnation = if rng.next_below(8) == 0 {
+        Incarnation(rng.next_boundary_biased())
     } else {
         Incarnation(id.0 * 10)
     };
-    let suspicion = (dice.next_below(6) == 0).then(|| Boot(dice.next_below(3)));
+    let suspicion = (rng.next_below(6) == 0).then(|| Boot(rng.next_below(3)));
     let space = [
         DiskSpaceLevel::Ample,
         DiskSpaceLevel::Ample,
         DiskSpaceLevel::Low,
         DiskSpaceLevel::Critical,
-    ][dice.next_below(4) as usize];
-    let boot = Boot(1 + dice.next_below(10) / 9);
+    ][rng.next_below(4) as usize];
+    let boot = Boot(1 + rng.next_below(10) / 9);
     // Once the node adopts a very high term, it ignores the remaining messages, so such terms are rare.
-    let term = Term(if dice.next_below(60) == 0 {
-        dice.next_boundary_biased()
+    let term = Term(if rng.next_below(60) == 0 {
+        rng.next_boundary_biased()
     } else {
-        1 + dice.next_below(4)
+        1 + rng.next_below(4)
     });
-    let body = random_body(dice, term);
+    let body = random_body(rng, term);
     Message {
         sender: Sender {
             id,
@@ -214,109 +214,109 @@ fn random_message(dice: &mut SeededRng) -> Message {
     }
 }
 
-fn random_body(dice: &mut SeededRng, term: Term) -> Body {
+fn random_body(rng: &mut SeededRng, term: Term) -> Body {
     let entry_id = EntryId {
-        term: Term(dice.next_boundary_biased().min(term.0)),
-        index: Index(dice.next_boundary_biased()),
+        term: Term(rng.next_boundary_biased().min(term.0)),
+        index: Index(rng.next_boundary_biased()),
     };
-    let result = if dice.next_bool() {
-        Ok(Index(dice.next_boundary_biased()))
+    let result = if rng.next_bool() {
+        Ok(Index(rng.next_boundary_biased()))
     } else {
         Err(Refusal::NoLeader)
     };
-    match dice.next_below(17) {
+    match rng.next_below(17) {
         0 => Body::PreVote(VoteRequest {
             term: Term(term.0.saturating_add(1)),
             last: entry_id,
-            transfer: dice.next_bool(),
+            transfer: rng.next_bool(),
         }),
         1 => Body::PreVoteReply(VoteReply {
-            term: Term(dice.next_boundary_biased()),
-            granted: dice.next_bool(),
+            term: Term(rng.next_boundary_biased()),
+            granted: rng.next_bool(),
         }),
         2 => Body::Vote(VoteRequest {
             term,
             last: entry_id,
-            transfer: dice.next_bool(),
+            transfer: rng.next_bool(),
         }),
         3 => Body::VoteReply(VoteReply {
             term,
-            granted: dice.next_bool(),
+            granted: rng.next_bool(),
         }),
-        4..=6 => Body::Append(random_append(dice, entry_id)),
+        4..=6 => Body::Append(random_append(rng, entry_id)),
         7 => Body::AppendReply(AppendReply::Accepted {
-            matched: Index(dice.next_boundary_biased()),
+            matched: Index(rng.next_boundary_biased()),
         }),
         8 => Body::AppendReply(AppendReply::Rejected {
-            asked: Index(dice.next_boundary_biased()),
+            previous_index: Index(rng.next_boundary_biased()),
             hint: entry_id,
         }),
         9 => Body::AppendReply(AppendReply::NoSpace),
         10 => Body::Heartbeat(Heartbeat {
-            commit: Index(dice.next_boundary_biased()),
-            round: dice.next_boundary_biased(),
-            held: dice.next_bool().then(|| AcknowledgedEntry {
-                incarnation: Incarnation(if dice.next_bool() {
+            commit: Index(rng.next_boundary_biased()),
+            round: rng.next_boundary_biased(),
+            last_acknowledged: rng.next_bool().then(|| AcknowledgedEntry {
+                incarnation: Incarnation(if rng.next_bool() {
                     10
                 } else {
-                    dice.next_boundary_biased()
+                    rng.next_boundary_biased()
                 }),
                 entry: entry_id,
             }),
-            everywhere: Index(dice.next_boundary_biased()),
+            min_match_index: Index(rng.next_boundary_biased()),
         }),
         11 => Body::HeartbeatReply(HeartbeatReply {
-            round: dice.next_boundary_biased(),
-            durable: Index(dice.next_boundary_biased()),
+            round: rng.next_boundary_biased(),
+            durable: Index(rng.next_boundary_biased()),
         }),
-        12 => Body::Snapshot(random_chunk(dice, entry_id)),
+        12 => Body::Snapshot(random_chunk(rng, entry_id)),
         13 => Body::SnapshotReply(SnapshotReply {
             last: entry_id,
-            next_offset: dice.next_boundary_biased(),
-            asked: dice.next_bool().then(|| dice.next_boundary_biased()),
-            installed: dice.next_bool().then(|| Index(dice.next_boundary_biased())),
+            next_offset: rng.next_boundary_biased(),
+            chunk_offset: rng.next_bool().then(|| rng.next_boundary_biased()),
+            installed: rng.next_bool().then(|| Index(rng.next_boundary_biased())),
         }),
         14 => {
-            let payload = Bytes::from(vec![1; dice.next_below(700) as usize]);
+            let payload = Bytes::from(vec![1; rng.next_below(700) as usize]);
             Body::Forward(vec![Proposal {
-                id: ProposalId(dice.next_boundary_biased()),
+                id: ProposalId(rng.next_boundary_biased()),
                 payload,
-                essential: dice.next_bool(),
+                essential: rng.next_bool(),
             }])
         }
-        15 => match dice.next_below(4) {
+        15 => match rng.next_below(4) {
             0 => Body::TimeoutNow,
             1 => Body::Cleared(SuspicionCleared {
-                suspicion: Boot(dice.next_boundary_biased()),
-                boot: Boot(dice.next_boundary_biased()),
+                suspicion: Boot(rng.next_boundary_biased()),
+                boot: Boot(rng.next_boundary_biased()),
             }),
             2 => Body::ReadIndex(vec![
-                ReadId(dice.next_boundary_biased()),
-                ReadId(dice.next_boundary_biased()),
+                ReadId(rng.next_boundary_biased()),
+                ReadId(rng.next_boundary_biased()),
             ]),
             _ => {
                 let outcome = ProposalOutcome {
-                    id: ProposalId(dice.next_boundary_biased()),
+                    id: ProposalId(rng.next_boundary_biased()),
                     result: Err(Refusal::NoLeader),
                 };
                 Body::ForwardReply(vec![outcome])
             }
         },
         _ => Body::ReadIndexReply(ReadIndexReply {
-            ids: vec![ReadId(dice.next_boundary_biased())],
+            ids: vec![ReadId(rng.next_boundary_biased())],
             result,
-            asker: Boot(dice.next_below(3)),
+            requester_boot: Boot(rng.next_below(3)),
         }),
     }
 }
 
-fn random_append(dice: &mut SeededRng, previous: EntryId) -> Append {
+fn random_append(rng: &mut SeededRng, previous: EntryId) -> Append {
     let mut entries: Vec<Entry> = Vec::new();
-    let mut checksum = Checksum(dice.next_boundary_biased() as u32);
+    let mut checksum = Checksum(rng.next_boundary_biased() as u32);
     let mut id = previous;
-    for _ in 0..dice.next_below(4) {
-        let skip = if dice.next_below(8) == 0 {
-            dice.next_boundary_biased()
+    for _ in 0..rng.next_below(4) {
+        let skip = if rng.next_below(8) == 0 {
+            rng.next_boundary_biased()
         } else {
             1
         };
@@ -325,13 +325,13 @@ fn random_append(dice: &mut SeededRng, previous: EntryId) -> Append {
             index: Index(id.index.0.wrapping_add(skip)),
         };
         let kind =
-            [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][dice.next_below(3) as usize];
-        let mut payload = random_configuration(dice).encode();
-        if dice.next_below(4) == 0 {
-            payload.truncate(dice.next_below(30) as usize);
+            [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][rng.next_below(3) as usize];
+        let mut payload = random_configuration(rng).encode();
+        if rng.next_below(4) == 0 {
+            payload.truncate(rng.next_below(30) as usize);
         }
-        let mut entry = Entry::seal(id, kind, payload, checksum);
-        if dice.next_below(8) == 0 {
+        let mut entry = Entry::with_checksum(id, kind, payload, checksum);
+        if rng.next_below(8) == 0 {
             entry.checksum = Checksum(0);
         }
         checksum = entry.checksum;
@@ -340,14 +340,14 @@ fn random_append(dice: &mut SeededRng, previous: EntryId) -> Append {
     Append {
         previous,
         entries,
-        commit: Index(dice.next_boundary_biased()),
+        commit: Index(rng.next_boundary_biased()),
     }
 }
 
-fn random_chunk(dice: &mut SeededRng, last: EntryId) -> SnapshotChunk {
-    let data = Bytes::from(vec![3; dice.next_below(20) as usize]);
+fn random_chunk(rng: &mut SeededRng, last: EntryId) -> SnapshotChunk {
+    let data = Bytes::from(vec![3; rng.next_below(20) as usize]);
     let mut checksum = crc32fast::hash(&data);
-    if dice.next_below(4) == 0 {
+    if rng.next_below(4) == 0 {
         checksum ^= 1;
     }
     // The snapshot is never completed, because the forged chunks would have to match the checksum of the
@@ -355,13 +355,13 @@ fn random_chunk(dice: &mut SeededRng, last: EntryId) -> SnapshotChunk {
     let meta = SnapshotMeta {
         last,
         checksum: Checksum(1),
-        configuration: random_configuration(dice),
-        size_bytes: 1_000_000 + dice.next_below(3),
+        configuration: random_configuration(rng),
+        size_bytes: 1_000_000 + rng.next_below(3),
         file_checksum: 1,
     };
     SnapshotChunk {
         meta,
-        offset: dice.next_boundary_biased(),
+        offset: rng.next_boundary_biased(),
         data,
         checksum,
     }

@@ -17,7 +17,7 @@ use raft::{
 };
 
 use super::bug::SimBug;
-use super::machine::{Machine, decode_configuration};
+use super::machine::{StateMachine, decode_configuration};
 use super::rng::SeededRng;
 
 /// A simulated log: its compaction point and the entries after it.
@@ -102,7 +102,7 @@ impl Log {
 
 /// The file next to the log that records the vote and the last fsynced entry.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Mark {
+pub(crate) struct LogCheckpoint {
     /// Term and vote; its `commit` is not used.
     pub(crate) hard_state: HardState,
     /// Last entry known to be synced. Never beyond the end of the durable log.
@@ -155,28 +155,28 @@ pub(crate) struct Disk {
     hard_state: HardState,
     /// The membership at the compaction point; empty when none is known.
     base_configuration: Arc<Configuration>,
-    pub(crate) mark: Mark,
+    pub(crate) mark: LogCheckpoint,
     pub(crate) snapshot: Option<SnapshotFile>,
     partial: Option<(SnapshotMeta, Vec<u8>)>,
     /// The state tables as reads see them, including unsynced changes in the page cache.
-    pub(crate) machine: Machine,
+    pub(crate) machine: StateMachine,
     /// The state tables that are guaranteed to survive a power cut.
-    pub(crate) machine_synced: Machine,
+    pub(crate) machine_synced: StateMachine,
     queue: VecDeque<Persist>,
-    flight: Option<InflightWrite>,
+    inflight_write: Option<InflightWrite>,
     /// A sync failed: no write of this process will be synced any more.
     pub(crate) poisoned: bool,
     /// Contents of stable storage, if it lags behind the page cache after a failed sync.
-    behind: Option<Box<StableStorage>>,
+    stable_storage: Option<Box<StableStorage>>,
     /// Whether the journal scan at startup will find a gap in the log.
     scanned_damage: bool,
     /// Whether corruption was injected, so that the node is right to suspect data loss.
     pub(crate) damaged: bool,
     /// End of the log before it lost entries without leaving evidence on this disk.
-    lost: Option<EntryId>,
+    last_before_loss: Option<EntryId>,
     /// Whether the write being completed marks this node as suspect (possible data loss). Messages that
     /// waited for this write were created before the node became suspect.
-    pub(crate) is_raising: bool,
+    pub(crate) is_raising_suspicion: bool,
     /// The previous snapshot, kept until the newest one is synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
@@ -226,11 +226,11 @@ impl Disk {
 
     /// Starts a sync if there is something to write and none is in progress. Returns whether it started one.
     pub(crate) fn start_sync(&mut self, fold_max: usize, fails: bool) -> bool {
-        if self.flight.is_some() || self.queue.is_empty() || self.poisoned {
+        if self.inflight_write.is_some() || self.queue.is_empty() || self.poisoned {
             return false;
         }
         let count = self.queue.len().min(fold_max);
-        self.flight = Some(InflightWrite { count, fails });
+        self.inflight_write = Some(InflightWrite { count, fails });
         if self.bug != Some(SimBug::MarkNotLowered) {
             self.lower_synced_position(count);
         }
@@ -260,11 +260,11 @@ impl Disk {
     }
 
     /// Completes the sync in progress.
-    pub(crate) fn finish_sync(&mut self, dice: &mut SeededRng, raise_mark: bool) -> SyncCompletion {
-        let flight = self.flight.take().expect("a sync is under way");
+    pub(crate) fn finish_sync(&mut self, rng: &mut SeededRng, raise_mark: bool) -> SyncCompletion {
+        let flight = self.inflight_write.take().expect("a sync is under way");
         if flight.fails {
             self.poisoned = true;
-            let cached = dice.one_in(2);
+            let cached = rng.one_in(2);
             if cached {
                 self.save_stable_storage();
                 self.write_log(flight.count);
@@ -272,16 +272,16 @@ impl Disk {
             return SyncCompletion::Failed { cached };
         }
         self.write_log(flight.count);
-        self.write_mark(flight.count, raise_mark && self.queue.len() == flight.count);
-        if let Some(platter) = &mut self.behind {
+        self.write_checkpoint(flight.count, raise_mark && self.queue.len() == flight.count);
+        if let Some(platter) = &mut self.stable_storage {
             platter.later_writes = true;
         }
         SyncCompletion::Done(self.queue.drain(..flight.count).collect())
     }
 
     fn save_stable_storage(&mut self) {
-        if self.behind.is_none() {
-            self.behind = Some(Box::new(StableStorage {
+        if self.stable_storage.is_none() {
+            self.stable_storage = Some(Box::new(StableStorage {
                 log: self.log.clone(),
                 hard_state: self.hard_state,
                 base_configuration: self.base_configuration.clone(),
@@ -371,22 +371,22 @@ impl Disk {
         }
     }
 
-    fn write_mark(&mut self, count: usize, raise: bool) {
+    fn write_checkpoint(&mut self, count: usize, raise: bool) {
         self.mark.hard_state = self.hard_state;
         self.mark.resetting = None;
         if raise {
             self.mark.synced = self.log.last().id;
         }
-        self.is_raising = false;
+        self.is_raising_suspicion = false;
         for persist in self.queue.iter().take(count) {
             if persist.raise_suspicion {
                 self.mark.suspicion = Some(self.mark.boot);
-                self.is_raising = true;
+                self.is_raising_suspicion = true;
             }
             if persist.clear_suspicion {
                 self.mark.suspicion = None;
                 self.damaged = false;
-                self.lost = None;
+                self.last_before_loss = None;
             }
         }
     }
@@ -395,13 +395,13 @@ impl Disk {
 
     /// The log that survives a power cut.
     pub(crate) fn durable_log(&self) -> &Log {
-        self.behind.as_ref().map_or(&self.log, |platter| &platter.log)
+        self.stable_storage.as_ref().map_or(&self.log, |platter| &platter.log)
     }
 
     /// The term and vote that survive a power cut. They are stored both in the log and with the recorded
     /// fsync position.
     pub(crate) fn durable_vote(&self) -> HardState {
-        self.behind
+        self.stable_storage
             .as_ref()
             .map_or(self.hard_state, |platter| platter.hard_state)
     }
@@ -429,7 +429,7 @@ impl Disk {
     }
 
     /// Index of the compaction point, taking submitted writes into account.
-    pub(crate) fn submitted_base(&self) -> Index {
+    pub(crate) fn submitted_compaction_index(&self) -> Index {
         let resets = self
             .queue
             .iter()
@@ -507,7 +507,7 @@ impl Disk {
         let Some(file) = self.snapshot.as_ref().filter(|file| file.meta == *meta) else {
             return false;
         };
-        self.machine = Machine::decode(&file.bytes, &meta.configuration);
+        self.machine = StateMachine::decode(&file.bytes, &meta.configuration);
         self.machine_synced = self.machine.clone();
         self.previous_snapshot = None;
         true
@@ -517,37 +517,37 @@ impl Disk {
 
     /// Crashes the process. With `power`, unsynced data is lost too. Returns whether a write was in progress, and
     /// whether the crash happened between syncing the log and recording the fsync position.
-    pub(crate) fn crash(&mut self, power: bool, dice: &mut SeededRng) -> (bool, bool) {
-        let in_flight = self.flight.is_some() || !self.queue.is_empty();
+    pub(crate) fn crash(&mut self, power: bool, rng: &mut SeededRng) -> (bool, bool) {
+        let in_flight = self.inflight_write.is_some() || !self.queue.is_empty();
         let mut between = false;
-        if let Some(flight) = self.flight.take() {
+        if let Some(flight) = self.inflight_write.take() {
             // Either the batch reached the disk completely, or the scanner drops it completely.
-            if !flight.fails && dice.one_in(2) {
+            if !flight.fails && rng.one_in(2) {
                 self.write_log(flight.count);
-                between = dice.one_in(2);
+                between = rng.one_in(2);
                 if !between {
-                    self.write_mark(flight.count, false);
+                    self.write_checkpoint(flight.count, false);
                 }
             }
         }
         self.queue.clear();
         self.poisoned = false;
         if power {
-            self.lose_page_cache(dice);
+            self.lose_page_cache(rng);
             if let Some(previous) = self.previous_snapshot.take() {
                 self.snapshot = previous;
             }
         }
         if self.bug == Some(SimBug::AppliedIndexApart) {
-            self.forget_applied_index(dice);
+            self.forget_applied_index(rng);
         }
         (in_flight, between)
     }
 
     /// Drops the latest changes of the state tables, and of a log whose failed sync was never repaired.
-    fn lose_page_cache(&mut self, dice: &mut SeededRng) {
+    fn lose_page_cache(&mut self, rng: &mut SeededRng) {
         let newest = self.machine.applied.id.index.0;
-        let keep = dice.range(self.machine_synced.applied.id.index.0, newest);
+        let keep = rng.range(self.machine_synced.applied.id.index.0, newest);
         let mut machine = self.machine_synced.clone();
         while machine.applied.id.index.0 < keep {
             let Some(entry) = self.log.get(machine.applied.id.index.next()) else {
@@ -556,7 +556,7 @@ impl Disk {
             machine.apply(entry, None);
         }
         self.machine = machine;
-        if let Some(platter) = self.behind.take() {
+        if let Some(platter) = self.stable_storage.take() {
             self.log = platter.log;
             self.hard_state = platter.hard_state;
             self.base_configuration = platter.base_configuration;
@@ -566,8 +566,8 @@ impl Disk {
     }
 
     /// [`SimBug::AppliedIndexApart`]: keeps the effects of the entries, but rolls back the applied index.
-    fn forget_applied_index(&mut self, dice: &mut SeededRng) {
-        let back = dice.next_below(4);
+    fn forget_applied_index(&mut self, rng: &mut SeededRng) {
+        let back = rng.next_below(4);
         let index = Index(self.machine.applied.id.index.0.saturating_sub(back));
         if let Some(at) = self
             .log
@@ -581,21 +581,21 @@ impl Disk {
     /// Destroys part of the log. If `seen`, the scanner detects the gap. Otherwise the log is cleanly truncated below
     /// the recorded fsync position, so that only this position reveals the loss (a loss above it is undetectable, which
     /// is a known limitation).
-    pub(crate) fn inject_bit_rot(&mut self, dice: &mut SeededRng) -> bool {
+    pub(crate) fn inject_bit_rot(&mut self, rng: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
         let marked = self.mark.synced.index.0.min(last);
-        let seen = dice.one_in(2);
+        let seen = rng.one_in(2);
         let highest = if seen { last } else { marked };
         if highest <= base {
             return false;
         }
-        let from = dice.range(base + 1, highest);
+        let from = rng.range(base + 1, highest);
         self.log.truncate_from(Index(from));
         self.scanned_damage |= seen;
         self.damaged = true;
-        // The term and vote in the log may be rolled back too; the separate record (`Mark`) still has them.
-        if dice.one_in(2) {
+        // The term and vote in the log may be rolled back too; the separate record (`LogCheckpoint`) still has them.
+        if rng.one_in(2) {
             self.hard_state = HardState {
                 term: self.log.last().id.term,
                 vote: None,
@@ -609,7 +609,7 @@ impl Disk {
     /// so that the loss is locally undetectable. Applied entries are kept, because log and state would otherwise be
     /// inconsistent. The newest membership is kept too: with an older one in which it is the only voter, a node would
     /// elect itself, and no core could prevent that. Returns whether any entries could be removed.
-    pub(crate) fn truncate_log_undetectably(&mut self, dice: &mut SeededRng) -> bool {
+    pub(crate) fn truncate_log_undetectably(&mut self, rng: &mut SeededRng) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
         let membership = entries.find(|entry| entry.kind == EntryKind::Configuration);
@@ -624,23 +624,23 @@ impl Disk {
             return false;
         }
         self.log
-            .truncate_from(Index(dice.range(stays.0 + 1, last.index.0)));
+            .truncate_from(Index(rng.range(stays.0 + 1, last.index.0)));
         if self.mark.synced.index > self.log.last().id.index {
             self.mark.synced = self.log.last().id;
         }
-        self.lost = Some(last);
+        self.last_before_loss = Some(last);
         true
     }
 
     /// Returns whether the log has grown back to where it ended before it was shortened.
     pub(crate) fn has_regained_lost_entries(&self) -> bool {
-        self.lost
+        self.last_before_loss
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
     /// Returns whether the disk has lost data, so that the node is right to be suspect.
     pub(crate) fn has_lost_data(&self) -> bool {
-        self.damaged || self.lost.is_some()
+        self.damaged || self.last_before_loss.is_some()
     }
 
     /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
@@ -658,7 +658,7 @@ impl Disk {
 
     /// Opens the disk and performs crash recovery, like the real storage.
     pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> OpenedDisk {
-        assert!(self.flight.is_none() && self.queue.is_empty(), "opened twice");
+        assert!(self.inflight_write.is_none() && self.queue.is_empty(), "opened twice");
         self.mark.boot = Boot(self.mark.boot.0 + 1);
         self.merge_votes();
         self.finish_reset();
@@ -667,7 +667,7 @@ impl Disk {
         self.reset_log_to_applied();
         if self.bug != Some(SimBug::CacheTrusted) {
             // The data is rewritten and synced before the node responds to any message.
-            self.behind = None;
+            self.stable_storage = None;
             self.mark.synced = self.log.last().id;
             self.mark.hard_state = self.hard_state;
         }

@@ -1,7 +1,7 @@
 //! Executes the effects of a core like the real runtime, and checks each of them.
 
 use raft::{
-    Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, Load, Message, NodeId, Persist, RoleChange,
+    Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, LoadRequest, Message, NodeId, Persist, RoleChange,
     RoleKind, SnapshotWork,
 };
 
@@ -86,13 +86,13 @@ impl World {
         }
         for load in load {
             self.counters.loads += 1;
-            let delay = self.dice.range(50, 3 * MICROS_PER_MS);
-            let life = self.nodes[at].life;
+            let delay = self.rng.range(50, 3 * MICROS_PER_MS);
+            let generation = self.nodes[at].generation;
             self.schedule(
                 delay,
                 SimEvent::Loaded {
                     node: at,
-                    life,
+                    generation,
                     load: Box::new(load),
                 },
             );
@@ -104,23 +104,23 @@ impl World {
             self.on_proposal_outcome(at, outcome)?;
         }
         match snapshot {
-            Some(SnapshotWork::Make { at_least }) => {
-                let delay = self.dice.range(100, 10 * MICROS_PER_MS);
-                let life = self.nodes[at].life;
+            Some(SnapshotWork::Create { at_least }) => {
+                let delay = self.rng.range(100, 10 * MICROS_PER_MS);
+                let generation = self.nodes[at].generation;
                 self.schedule(
                     delay,
-                    SimEvent::MakeSnapshot {
+                    SimEvent::CreateSnapshot {
                         node: at,
-                        life,
+                        generation,
                         at_least,
                     },
                 );
             }
             Some(SnapshotWork::Install(meta)) => {
                 let delay = self.install_duration();
-                let life = self.nodes[at].life;
+                let generation = self.nodes[at].generation;
                 self.running_process(at).installing = Some(meta);
-                self.schedule(delay, SimEvent::Install { node: at, life });
+                self.schedule(delay, SimEvent::Install { node: at, generation });
             }
             None => {}
         }
@@ -131,8 +131,8 @@ impl World {
     }
 
     fn install_duration(&mut self) -> u64 {
-        if !self.plan.installs_long {
-            return self.dice.range(100, 10 * MICROS_PER_MS);
+        if !self.plan.slow_installs {
+            return self.rng.range(100, 10 * MICROS_PER_MS);
         }
         self.counters.long_installs += 1;
         30 * u64::from(self.plan.config.election_ticks) * 20 * MICROS_PER_MS
@@ -155,7 +155,7 @@ impl World {
         let Some(configuration) = process.memberships.effective() else {
             return Ok(());
         };
-        let roll = &self.oracle.roll;
+        let roll = &self.oracle.members;
         if change.role == RoleKind::Candidate {
             bounded_terms::check_campaign(
                 roll,
@@ -163,7 +163,7 @@ impl World {
                 uid,
                 change.term,
                 process.pre_votes,
-                process.asked,
+                process.transfer_term,
             )?;
         }
         if change.role == RoleKind::Leader {
@@ -186,7 +186,7 @@ impl World {
     fn check_new_leader_log(&mut self, at: usize) -> CheckResult {
         let node = &self.nodes[at];
         let term = node.process.as_ref().expect("running").term;
-        let base = node.disk.submitted_base();
+        let base = node.disk.submitted_compaction_index();
         leader_completeness::check(&self.oracle.history, term, base, |index| {
             node.disk.submitted_position(index)
         })
@@ -258,25 +258,25 @@ impl World {
 
     /// Starts syncing the queued writes if the log writer is idle.
     fn maybe_sync(&mut self, at: usize) {
-        let fails = !self.healing && self.dice.chance_ppm(self.plan.sync_fail_ppm);
+        let fails = !self.healing && self.rng.chance_ppm(self.plan.sync_fail_ppm);
         let node = &mut self.nodes[at];
         if !node.disk.start_sync(self.plan.fold_max, fails) {
             return;
         }
-        let mut delay = self.dice.range(self.plan.sync_min_us, self.plan.sync_max_us);
+        let mut delay = self.rng.range(self.plan.sync_min_us, self.plan.sync_max_us);
         if node.slow_until > self.now {
             delay *= 20;
         }
-        let life = node.life;
-        self.schedule(delay, SimEvent::Synced { node: at, life });
+        let generation = node.generation;
+        self.schedule(delay, SimEvent::Synced { node: at, generation });
     }
 
     /// Handles a completed sync.
     pub(crate) fn on_sync_completed(&mut self, at: usize) -> CheckResult {
-        let raise_mark = self.dice.chance_ppm(self.plan.mark_raise_ppm);
+        let raise_mark = self.rng.chance_ppm(self.plan.mark_raise_ppm);
         let node = &mut self.nodes[at];
         let was_suspect = node.disk.mark.suspicion.is_some();
-        match node.disk.finish_sync(&mut self.dice, raise_mark) {
+        match node.disk.finish_sync(&mut self.rng, raise_mark) {
             SyncCompletion::Done(persists) => self.on_writes_persisted(at, persists, was_suspect),
             SyncCompletion::Failed { cached } => {
                 self.counters.failed_syncs += 1;
@@ -284,9 +284,9 @@ impl World {
                 if self.trace {
                     self.print_trace(&format!("n{}: a sync fails, cached: {cached}", at + 1));
                 }
-                let delay = self.dice.range(1, 30 * MICROS_PER_MS);
-                let life = self.nodes[at].life;
-                self.schedule(delay, SimEvent::Exit { node: at, life });
+                let delay = self.rng.range(1, 30 * MICROS_PER_MS);
+                let generation = self.nodes[at].generation;
+                self.schedule(delay, SimEvent::Exit { node: at, generation });
                 Ok(())
             }
         }
@@ -314,7 +314,7 @@ impl World {
         }
         self.maybe_sync(at);
         // Report completions either individually or together. The core must handle both.
-        let together = self.dice.one_in(2);
+        let together = self.rng.one_in(2);
         let newest = persists.last().expect("a sync of something").token;
         for persist in persists {
             for (to, message) in persist.then_send {
@@ -328,9 +328,9 @@ impl World {
     }
 
     /// Handles a completed disk read for a slow member.
-    pub(crate) fn on_disk_read_completed(&mut self, at: usize, load: Load) -> CheckResult {
+    pub(crate) fn on_disk_read_completed(&mut self, at: usize, load: LoadRequest) -> CheckResult {
         let disk = &self.nodes[at].disk;
-        let result = match load.what {
+        let result = match load.target {
             raft::LoadTarget::Entries { range, bytes_max } => {
                 disk.read_entries(range.start, range.end, bytes_max)
             }
@@ -346,10 +346,10 @@ impl World {
     // ---- messages ----------------------------------------------------------------------------------
 
     fn send(&mut self, at: usize, to: NodeId, mut message: Message) -> CheckResult {
-        if self.plan.is_old {
+        if self.plan.uses_v0_1_messages {
             match &mut message.body {
-                Body::Heartbeat(heartbeat) => heartbeat.held = None,
-                Body::SnapshotReply(reply) => reply.asked = None,
+                Body::Heartbeat(heartbeat) => heartbeat.last_acknowledged = None,
+                Body::SnapshotReply(reply) => reply.chunk_offset = None,
                 _ => {}
             }
         }
@@ -369,7 +369,7 @@ impl World {
             let text = format!("{} sends to {to}: {message:?}", node.id);
             return Err(Violation::new("addressing", text));
         }
-        let meant = if self.plan.handshake {
+        let recipient_incarnations = if self.plan.handshake {
             node.recipient_incarnations(to)
         } else {
             [None; 2]
@@ -377,19 +377,19 @@ impl World {
         self.transmit(Envelope {
             from: at,
             to: target,
-            meant,
+            recipient_incarnations,
             message,
         })
     }
 
     fn transmit(&mut self, envelope: Envelope) -> CheckResult {
         let (from, to) = (envelope.from, envelope.to);
-        let drops = !self.healing && self.dice.chance_ppm(self.plan.drop_ppm);
+        let drops = !self.healing && self.rng.chance_ppm(self.plan.drop_ppm);
         if drops || self.net.is_cut(from, to) {
             self.counters.dropped += 1;
             return Ok(());
         }
-        if !self.healing && self.dice.chance_ppm(self.plan.duplicate_ppm) {
+        if !self.healing && self.rng.chance_ppm(self.plan.duplicate_ppm) {
             self.counters.duplicated += 1;
             self.enqueue(envelope.clone());
         }
@@ -400,7 +400,7 @@ impl World {
     fn enqueue(&mut self, envelope: Envelope) {
         let at = self.net.arrival_time(
             &self.plan,
-            &mut self.dice,
+            &mut self.rng,
             self.healing,
             self.now,
             envelope.from,
@@ -417,17 +417,17 @@ impl World {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
         for entry in entries {
-            monotone_progress::check_apply(&node.disk, process.given, &entry)?;
-            process.given = entry.index();
+            monotone_progress::check_apply(&node.disk, process.emitted_index, &entry)?;
+            process.emitted_index = entry.index();
             process.apply_queue.push_back(entry);
         }
         if process.apply_scheduled || self.plan.apply_max_us == 0 {
             return Ok(());
         }
         process.apply_scheduled = true;
-        let life = node.life;
-        let delay = self.dice.range(1, self.plan.apply_max_us);
-        self.schedule(delay, SimEvent::Apply { node: at, life });
+        let generation = node.generation;
+        let delay = self.rng.range(1, self.plan.apply_max_us);
+        self.schedule(delay, SimEvent::Apply { node: at, generation });
         Ok(())
     }
 
@@ -482,19 +482,19 @@ impl World {
             .history
             .record_applied_entry(entry, &node.disk.machine, process.term)?;
         if first {
-            self.oracle.once.record_applied_outcome(entry.index(), outcome)?;
+            self.oracle.exactly_once.record_applied_outcome(entry.index(), outcome)?;
             if entry.kind == EntryKind::Configuration {
                 self.counters.changes_committed += 1;
                 self.count_rejoins(at);
             }
             self.counters.duplicates_suppressed += u64::from(matches!(outcome, ApplyOutcome::Duplicate(_)));
             if let ApplyOutcome::Written { stamp, .. } = outcome {
-                self.oracle.refusals.check_applied_operation(stamp)?;
+                self.oracle.rejections.check_applied_operation(stamp)?;
             }
             let process = self.nodes[at].process.as_ref().expect("running");
             if process.role == RoleKind::Leader {
                 let configurations = process.memberships.newest();
-                quorum_durability::check(&self.oracle.roll, &self.oracle.logs, entry.id, configurations)?;
+                quorum_durability::check(&self.oracle.members, &self.oracle.logs, entry.id, configurations)?;
             }
         }
         self.on_operation_applied(at, entry.index(), outcome)
@@ -536,10 +536,10 @@ impl World {
             .snapshot
             .as_ref()
             .is_none_or(|file| file.meta.last.index <= applied);
-        let made = applied >= at_least && is_newest && !self.dice.one_in(10);
-        let meta = made.then(|| self.nodes[at].disk.create_snapshot());
-        self.counters.snapshots_made += u64::from(made);
-        self.step(at, Input::SnapshotMade(meta))
+        let created = applied >= at_least && is_newest && !self.rng.one_in(10);
+        let meta = created.then(|| self.nodes[at].disk.create_snapshot());
+        self.counters.snapshots_made += u64::from(created);
+        self.step(at, Input::SnapshotCreated(meta))
     }
 
     pub(crate) fn install_snapshot(&mut self, at: usize) -> CheckResult {
@@ -570,14 +570,14 @@ impl World {
         self.counters.snapshots_installed += 1;
         self.oracle.history.check_loaded_state(&node.disk.machine)?;
         let process = node.process.as_mut().expect("running");
-        process.given = meta.last.index;
+        process.emitted_index = meta.last.index;
         process.compacted = meta.last.index.0;
         self.serve_reads(at)?;
         self.step(at, Input::Installed(meta))
     }
 
     /// Reports the free disk space to the core, like the real space monitor.
-    pub(crate) fn set_space(&mut self, at: usize, space: DiskSpaceLevel) -> CheckResult {
+    pub(crate) fn set_disk_space(&mut self, at: usize, space: DiskSpaceLevel) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };

@@ -20,10 +20,10 @@ impl World {
             (weights.kill, World::kill),
             (weights.power_cut, World::power_cut),
             (weights.blackout, World::power_cut_all_nodes),
-            (weights.rot, World::inject_bit_rot),
+            (weights.bit_rot, World::inject_bit_rot),
             (weights.wipe, World::wipe_data_dir),
-            (weights.shorten, World::truncate_log_undetectably),
-            (weights.put_back, World::restore_old_copy),
+            (weights.truncate, World::truncate_log_undetectably),
+            (weights.restore_old_copy, World::restore_old_copy),
             (weights.partition, World::partition),
             (weights.one_way, World::partition_one_way),
             (weights.isolate, World::isolate),
@@ -35,10 +35,10 @@ impl World {
         if total == 0 {
             return Ok(());
         }
-        let mut draw = self.dice.next_below(total);
+        let mut draw = self.rng.next_below(total);
         // Half of the faults target the leader, where they have the most impact.
-        let any = self.dice.next_below(self.nodes.len() as u64) as usize;
-        let victim = if self.dice.one_in(2) {
+        let any = self.rng.next_below(self.nodes.len() as u64) as usize;
+        let victim = if self.rng.one_in(2) {
             self.leader().unwrap_or(any)
         } else {
             any
@@ -109,8 +109,8 @@ impl World {
             return Ok(());
         }
         // Bit rot is detected when the data directory is opened, so stop the process first.
-        self.stop(at, self.nodes[at].life.is_multiple_of(2))?;
-        if self.nodes[at].disk.inject_bit_rot(&mut self.dice) {
+        self.stop(at, self.nodes[at].generation.is_multiple_of(2))?;
+        if self.nodes[at].disk.inject_bit_rot(&mut self.rng) {
             self.damages += 1;
             self.counters.rots += 1;
             if self.trace {
@@ -143,7 +143,7 @@ impl World {
         self.stop(at, true)?;
         // The write in progress may have reached the disk, and no other node has its entries.
         let is_same = self.nodes[at].disk.log.last().id == last;
-        if is_same && self.nodes[at].disk.truncate_log_undetectably(&mut self.dice) {
+        if is_same && self.nodes[at].disk.truncate_log_undetectably(&mut self.rng) {
             self.damages += 1;
             self.counters.logs_shortened += 1;
             if self.trace {
@@ -195,7 +195,7 @@ impl World {
         let incarnation = self.next_incarnation();
         let id = self.nodes[at].id;
         self.nodes[at].incarnation = incarnation;
-        self.nodes[at].uid = self.oracle.roll.uid(id, incarnation);
+        self.nodes[at].uid = self.oracle.members.uid(id, incarnation);
         if self.plan.bug == Some(SimBug::FoundsTwice) && at == 0 {
             self.bootstrap_again(at);
         }
@@ -217,13 +217,13 @@ impl World {
 
     fn schedule_heal(&mut self) {
         self.counters.partitions += 1;
-        let delay = self.dice.delay_with_mean(400 * MICROS_PER_MS);
-        self.schedule(delay, SimEvent::Mend);
+        let delay = self.rng.delay_with_mean(400 * MICROS_PER_MS);
+        self.schedule(delay, SimEvent::Heal);
     }
 
     /// Splits the nodes into two groups that cannot reach each other.
     fn partition(&mut self, _: usize) -> CheckResult {
-        let side = self.dice.next_u64();
+        let side = self.rng.next_u64();
         for from in 0..self.nodes.len() {
             for to in 0..self.nodes.len() {
                 if (side >> from ^ side >> to) & 1 == 1 {
@@ -237,12 +237,12 @@ impl World {
 
     /// Drops the outgoing or the incoming messages of one node, for one peer or for all.
     fn partition_one_way(&mut self, at: usize) -> CheckResult {
-        let only = if self.dice.one_in(2) {
-            Some(self.dice.next_below(NODES_MAX as u64) as usize)
+        let only = if self.rng.one_in(2) {
+            Some(self.rng.next_below(NODES_MAX as u64) as usize)
         } else {
             None
         };
-        let hears = self.dice.one_in(2);
+        let hears = self.rng.one_in(2);
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
             if only.is_none_or(|only| only == other) {
                 let (from, to) = if hears { (at, other) } else { (other, at) };
@@ -267,13 +267,13 @@ impl World {
 
     fn pause(&mut self, at: usize) -> CheckResult {
         self.counters.pauses += 1;
-        let length = self.dice.delay_with_mean(500 * MICROS_PER_MS);
+        let length = self.rng.delay_with_mean(500 * MICROS_PER_MS);
         self.nodes[at].paused_until = self.now + length;
         Ok(())
     }
 
     fn slow_disk(&mut self, at: usize) -> CheckResult {
-        let length = self.dice.delay_with_mean(500 * MICROS_PER_MS);
+        let length = self.rng.delay_with_mean(500 * MICROS_PER_MS);
         self.nodes[at].slow_until = self.now + length;
         Ok(())
     }
@@ -284,12 +284,12 @@ impl World {
         }
         self.counters.low_space += 1;
         let space = self
-            .dice
+            .rng
             .pick(&[DiskSpaceLevel::Low, DiskSpaceLevel::Low, DiskSpaceLevel::Critical]);
-        let delay = self.dice.delay_with_mean(300 * MICROS_PER_MS);
-        let life = self.nodes[at].life;
-        self.schedule(delay, SimEvent::SpaceReturns { node: at, life });
-        self.set_space(at, space)
+        let delay = self.rng.delay_with_mean(300 * MICROS_PER_MS);
+        let generation = self.nodes[at].generation;
+        self.schedule(delay, SimEvent::FreeSpace { node: at, generation });
+        self.set_disk_space(at, space)
     }
 
     /// Ends all faults: heals the links, resumes paused nodes, frees disk space, and starts all nodes.
@@ -306,7 +306,7 @@ impl World {
             if self.nodes[at].disk.poisoned {
                 self.stop(at, false)?;
             }
-            self.set_space(at, DiskSpaceLevel::Ample)?;
+            self.set_disk_space(at, DiskSpaceLevel::Ample)?;
         }
         Ok(())
     }

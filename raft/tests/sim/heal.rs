@@ -35,7 +35,7 @@ impl World {
             |world| world.writes_and_reads_done(),
             "one write and one read of every key",
         )?;
-        if self.plan.installs_long {
+        if self.plan.slow_installs {
             self.run_until_done(
                 |world| Ok(world.no_member_needs_snapshot()),
                 "members that keep up with the writes",
@@ -64,8 +64,8 @@ impl World {
     /// active that could replace that leader.
     fn shorten_follower_log(&mut self) -> CheckResult {
         let leader = self.leader();
-        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
-        if leader.is_some() && leader != Some(at) && self.dice.one_in(4) {
+        let at = self.rng.next_below(self.nodes.len() as u64) as usize;
+        if leader.is_some() && leader != Some(at) && self.rng.one_in(4) {
             self.damages = 0;
             return self.truncate_log_undetectably(at);
         }
@@ -94,7 +94,7 @@ impl World {
                 index: index.prev(),
                 ..before.id
             };
-            let entry = Entry::seal(id, EntryKind::Noop, Bytes::new(), before.checksum);
+            let entry = Entry::with_checksum(id, EntryKind::Noop, Bytes::new(), before.checksum);
             process.raft.step(Input::Message(Message {
                 sender: Sender {
                     id: leader.id,
@@ -187,21 +187,21 @@ impl World {
     /// Returns whether every key was written and read since the faults ended. Issues the missing operations.
     fn writes_and_reads_done(&mut self) -> Result<bool, Violation> {
         let goal = *self.heal_goal.get_or_insert_with(|| {
-            let mut goal = self.oracle.told.versions;
+            let mut goal = self.oracle.observations.versions;
             for version in &mut goal {
                 *version += 1;
             }
             goal
         });
         let keys = usize::from(self.plan.keys).min(KEYS_MAX);
-        let reported = self.oracle.told.versions;
+        let reported = self.oracle.observations.versions;
         if reported
             .iter()
             .zip(goal)
             .take(keys)
             .any(|(reported, goal)| *reported < goal)
         {
-            let at = self.dice.next_below(self.nodes.len() as u64) as usize;
+            let at = self.rng.next_below(self.nodes.len() as u64) as usize;
             self.client_write(at)?;
             return Ok(false);
         }
@@ -211,7 +211,7 @@ impl World {
             return Ok(true);
         }
         for key in 0..keys {
-            let at = self.dice.next_below(self.nodes.len() as u64) as usize;
+            let at = self.rng.next_below(self.nodes.len() as u64) as usize;
             self.issue_reads(at, key as u8, 1)?;
         }
         Ok(false)
@@ -253,7 +253,7 @@ impl World {
         for node in &self.nodes {
             acknowledged_writes::check(
                 &self.oracle.history,
-                self.oracle.told.index,
+                self.oracle.observations.index,
                 node.id,
                 &node.disk.machine,
             )?;

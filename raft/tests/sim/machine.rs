@@ -86,7 +86,7 @@ impl Command {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyOutcome {
     /// A no-op.
-    Nothing,
+    Noop,
     /// The membership changed.
     Membership,
     /// The session was opened.
@@ -120,7 +120,7 @@ struct Session {
 
 /// The state of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Machine {
+pub(crate) struct StateMachine {
     /// Last entry applied.
     pub(crate) applied: LogBase,
     /// Running hash of the checksums of all applied entries. An entry that is duplicated, skipped or reordered changes
@@ -133,7 +133,7 @@ pub(crate) struct Machine {
     pub(crate) configuration: Arc<Configuration>,
 }
 
-impl Machine {
+impl StateMachine {
     /// Applies the next entry.
     pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<SimBug>) -> ApplyOutcome {
         self.applied = LogBase {
@@ -144,12 +144,12 @@ impl Machine {
             .wrapping_mul(0x9E37_79B9_7F4A_7C15)
             .rotate_left(23);
         match entry.kind {
-            EntryKind::Noop => ApplyOutcome::Nothing,
+            EntryKind::Noop => ApplyOutcome::Noop,
             EntryKind::Configuration => self.apply_configuration(&entry.payload),
             EntryKind::Command => match Command::decode(&entry.payload) {
                 Some(Command::Open(op)) => self.open_session(op),
                 Some(Command::Put { op, stamp, key }) => self.put(op, stamp, key, bug),
-                None => ApplyOutcome::Nothing,
+                None => ApplyOutcome::Noop,
             },
         }
     }
@@ -254,15 +254,15 @@ impl Machine {
         Bytes::from(out)
     }
 
-    /// The inverse of [`Machine::encode`].
-    pub(crate) fn decode(bytes: &[u8], configuration: &Configuration) -> Machine {
+    /// The inverse of [`StateMachine::encode`].
+    pub(crate) fn decode(bytes: &[u8], configuration: &Configuration) -> StateMachine {
         let mut words = bytes
             .chunks_exact(8)
             .map(|word| u64::from_le_bytes(word.try_into().expect("8 bytes")));
         let mut next = || words.next();
-        let mut machine = Machine {
+        let mut machine = StateMachine {
             configuration: Arc::new(configuration.clone()),
-            ..Machine::default()
+            ..StateMachine::default()
         };
         let mut head = || next().expect("the head of a snapshot");
         machine.applied.id = EntryId {

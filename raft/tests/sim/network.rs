@@ -2,7 +2,7 @@
 
 use raft::{Incarnation, Message};
 
-use super::plan::{NODES_MAX, Plan};
+use super::plan::{NODES_MAX, SimParameters};
 use super::rng::SeededRng;
 
 /// A message in flight.
@@ -13,7 +13,7 @@ pub(crate) struct Envelope {
     /// The incarnations of the intended recipient: the one in the sender's membership, and the one that last
     /// contacted the sender. The handshake rejects any other. If both are `None`, any incarnation is
     /// accepted.
-    pub(crate) meant: [Option<Incarnation>; 2],
+    pub(crate) recipient_incarnations: [Option<Incarnation>; 2],
     pub(crate) message: Message,
 }
 
@@ -52,16 +52,16 @@ impl Network {
     /// Returns the arrival time of a message that is sent now.
     pub(crate) fn arrival_time(
         &mut self,
-        plan: &Plan,
-        dice: &mut SeededRng,
+        plan: &SimParameters,
+        rng: &mut SeededRng,
         calm: bool,
         now: u64,
         from: usize,
         to: usize,
     ) -> u64 {
-        let mut delay = dice.range(plan.delay_min_us, plan.delay_max_us);
-        if !calm && dice.chance_ppm(plan.delay_spike_ppm) {
-            delay *= dice.range(2, 60);
+        let mut delay = rng.range(plan.delay_min_us, plan.delay_max_us);
+        if !calm && rng.chance_ppm(plan.delay_spike_ppm) {
+            delay *= rng.range(2, 60);
         }
         let at = now + delay;
         let newest = &mut self.arrival[from][to];

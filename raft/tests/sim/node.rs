@@ -12,7 +12,7 @@ use super::disk::Disk;
 use super::invariants::MemberUid;
 use super::invariants::configuration_safety::Memberships;
 use super::invariants::linearizable_reads::ClientObservations;
-use super::invariants::monotone_progress::Cursors;
+use super::invariants::monotone_progress::MonotonicCounters;
 use super::invariants::suspects_do_not_count::VoteGrants;
 use super::machine::{Command, OpId, SESSION_WINDOW_SIZE};
 use super::plan::NODES_MAX;
@@ -33,7 +33,7 @@ pub(crate) struct Node {
     pub(crate) process: Option<Process>,
     /// Process generation, which increases at every start and stop. Events of an earlier generation are dropped. Unique
     /// within a simulation.
-    pub(crate) life: u64,
+    pub(crate) generation: u64,
     /// A restart is scheduled.
     pub(crate) starting: bool,
     /// Nothing reaches the process before this time.
@@ -50,16 +50,16 @@ pub(crate) struct Process {
     pub(crate) leader: Option<NodeId>,
     pub(crate) space: DiskSpaceLevel,
     pub(crate) memberships: Memberships,
-    pub(crate) cursors: Cursors,
+    pub(crate) cursors: MonotonicCounters,
     /// Last index that the Raft core has passed to the state machine.
-    pub(crate) given: Index,
+    pub(crate) emitted_index: Index,
     pub(crate) apply_queue: VecDeque<raft::Entry>,
     pub(crate) apply_scheduled: bool,
     pub(crate) installing: Option<SnapshotMeta>,
     pub(crate) votes: VoteGrants,
     pub(crate) pre_votes: VoteGrants,
     /// The term that results from a leader's `TimeoutNow`.
-    pub(crate) asked: Option<Term>,
+    pub(crate) transfer_term: Option<Term>,
     /// Commit index when the node became the leader; `None` once its first commit was checked.
     pub(crate) commit_at_election: Option<Index>,
     /// Applied index at the last compaction request to the core.
@@ -68,7 +68,7 @@ pub(crate) struct Process {
     pub(crate) reads: Vec<PendingRead>,
     pub(crate) next_read: u64,
     /// The most recently seen incarnation of each node ID.
-    pub(crate) heard: [Option<Incarnation>; NODES_MAX + 1],
+    pub(crate) seen_incarnations: [Option<Incarnation>; NODES_MAX + 1],
 }
 
 /// A pending read.
@@ -85,7 +85,7 @@ pub(crate) struct PendingRead {
 pub(crate) enum SessionState {
     /// Not open yet; the open request was sent at this time.
     Opening {
-        asked_us: Option<u64>,
+        requested_us: Option<u64>,
     },
     Open,
     /// Closed by another node. No more writes are possible until this node restarts.
@@ -108,17 +108,17 @@ pub(crate) struct Proposer {
     /// The next operation ID: node, incarnation and boot number (restart counter) of the session, and the next free
     /// counter.
     pub(crate) next: OpId,
-    life: u64,
+    generation: u64,
     pub(crate) session: SessionState,
     pub(crate) pending: BTreeMap<u64, PendingWrite>,
 }
 
 impl Proposer {
-    pub(crate) fn new(next: OpId, life: u64) -> Proposer {
+    pub(crate) fn new(next: OpId, generation: u64) -> Proposer {
         Proposer {
             next,
-            life,
-            session: SessionState::Opening { asked_us: None },
+            generation,
+            session: SessionState::Opening { requested_us: None },
             pending: BTreeMap::new(),
         }
     }
@@ -162,7 +162,7 @@ impl Proposer {
 
     /// Returns the writes that have been pending since before `then`, to be retried with their original IDs.
     pub(crate) fn retry_proposals(&mut self, then: u64, now: u64) -> Vec<Proposal> {
-        let life = self.life;
+        let life = self.generation;
         let late = self.pending.iter_mut().filter(|(_, write)| write.sent_us < then);
         late.map(|(counter, write)| {
             write.sent += 1;
@@ -178,11 +178,11 @@ impl Proposer {
 
     /// The operation counter in a proposal ID, if the ID belongs to this process generation.
     pub(crate) fn operation_counter(&self, id: ProposalId) -> Option<u64> {
-        (id.0 >> 32 == self.life).then_some(id.0 & u64::from(u32::MAX))
+        (id.0 >> 32 == self.generation).then_some(id.0 & u64::from(u32::MAX))
     }
 
     fn proposal_id(&self, counter: u64) -> ProposalId {
-        proposal_id(self.life, counter)
+        proposal_id(self.generation, counter)
     }
 }
 
@@ -207,7 +207,7 @@ impl Node {
         let Some(process) = &self.process else {
             return [None; 2];
         };
-        let heard = process.heard.get(to.0 as usize).copied().flatten();
+        let heard = process.seen_incarnations.get(to.0 as usize).copied().flatten();
         [
             process
                 .memberships

@@ -11,11 +11,11 @@ use super::invariants::state_machine_safety::History;
 /// State of the cluster-wide invariants.
 #[derive(Debug, Default)]
 pub(crate) struct Oracle {
-    pub(crate) roll: MemberRegistry,
+    pub(crate) members: MemberRegistry,
     pub(crate) elections: ElectionSafety,
     pub(crate) logs: LogMatching,
     pub(crate) history: History,
-    pub(crate) once: ExactlyOnce,
-    pub(crate) refusals: DefiniteRejections,
-    pub(crate) told: ClientObservations,
+    pub(crate) exactly_once: ExactlyOnce,
+    pub(crate) rejections: DefiniteRejections,
+    pub(crate) observations: ClientObservations,
 }

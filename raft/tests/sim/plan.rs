@@ -18,10 +18,10 @@ pub(crate) struct FaultWeights {
     pub(crate) kill: u64,
     pub(crate) power_cut: u64,
     pub(crate) blackout: u64,
-    pub(crate) rot: u64,
+    pub(crate) bit_rot: u64,
     pub(crate) wipe: u64,
-    pub(crate) shorten: u64,
-    pub(crate) put_back: u64,
+    pub(crate) truncate: u64,
+    pub(crate) restore_old_copy: u64,
     pub(crate) partition: u64,
     pub(crate) one_way: u64,
     pub(crate) isolate: u64,
@@ -41,7 +41,7 @@ pub(crate) struct OperationWeights {
 
 /// All parameters that are derived from the seed before the simulation starts.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
+pub(crate) struct SimParameters {
     /// Initial number of voters: 1..=5, including even numbers.
     pub(crate) voters: usize,
     /// Empty nodes that may be added.
@@ -63,7 +63,7 @@ pub(crate) struct Plan {
     /// distinguish incarnations.
     pub(crate) handshake: bool,
     /// Whether messages omit the fields that version 0.1 does not support.
-    pub(crate) is_old: bool,
+    pub(crate) uses_v0_1_messages: bool,
     /// Probability that a sender is notified of a lost message, in parts per million.
     pub(crate) unreachable_ppm: u32,
     pub(crate) sync_min_us: u64,
@@ -75,13 +75,13 @@ pub(crate) struct Plan {
     pub(crate) mark_raise_ppm: u32,
     pub(crate) apply_max_us: u64,
     /// Whether installing a snapshot takes at least 30 election timeouts, while writes continue.
-    pub(crate) installs_long: bool,
+    pub(crate) slow_installs: bool,
     /// Number of applied entries between two compactions; 0 disables compaction.
     pub(crate) compact_every: u64,
     pub(crate) payload_max: usize,
     pub(crate) keys: u8,
     pub(crate) client_every_us: u64,
-    pub(crate) work: OperationWeights,
+    pub(crate) operations: OperationWeights,
     /// Mean time between two faults. With `None`, only the network and disk error rates apply.
     pub(crate) fault_every_us: Option<u64>,
     pub(crate) faults: FaultWeights,
@@ -91,27 +91,27 @@ pub(crate) struct Plan {
     pub(crate) bug: Option<SimBug>,
 }
 
-impl Plan {
+impl SimParameters {
     /// Generates the simulation parameters from a seed.
-    pub(crate) fn generate(dice: &mut SeededRng, bug: Option<SimBug>) -> Plan {
-        let voters = dice.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
-        let spares = dice.size(0, 2);
-        let config = random_config(dice);
-        let drift = dice.pick(&[0u64, 2, 10, 30]);
+    pub(crate) fn generate(rng: &mut SeededRng, bug: Option<SimBug>) -> SimParameters {
+        let voters = rng.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
+        let spares = rng.size_in_range(0, 2);
+        let config = random_config(rng);
+        let drift = rng.pick(&[0u64, 2, 10, 30]);
         let tick_us = (0..NODES_MAX)
-            .map(|_| 20 * MICROS_PER_MS + 200 * dice.next_below(drift + 1))
+            .map(|_| 20 * MICROS_PER_MS + 200 * rng.next_below(drift + 1))
             .collect();
-        let calm_network = dice.one_in(3);
-        let delay_min_us = dice.range(50, 500);
+        let calm_network = rng.one_in(3);
+        let delay_min_us = rng.range(50, 500);
         let delay_max_us =
-            delay_min_us + dice.pick(&[200, MICROS_PER_MS, 5 * MICROS_PER_MS, 20 * MICROS_PER_MS]);
-        let sync_min_us = dice.range(50, 1_000);
+            delay_min_us + rng.pick(&[200, MICROS_PER_MS, 5 * MICROS_PER_MS, 20 * MICROS_PER_MS]);
+        let sync_min_us = rng.range(50, 1_000);
         let sync_max_us =
-            sync_min_us + dice.pick(&[100, MICROS_PER_MS, 8 * MICROS_PER_MS, 40 * MICROS_PER_MS]);
-        Plan {
+            sync_min_us + rng.pick(&[100, MICROS_PER_MS, 8 * MICROS_PER_MS, 40 * MICROS_PER_MS]);
+        SimParameters {
             voters,
             spares,
-            payload_max: dice.size(40, config.entry_bytes_max),
+            payload_max: rng.size_in_range(40, config.entry_bytes_max),
             config,
             tick_us,
             delay_min_us,
@@ -119,88 +119,88 @@ impl Plan {
             delay_spike_ppm: if calm_network {
                 0
             } else {
-                dice.pick(&[0, 1_000, 20_000])
+                rng.pick(&[0, 1_000, 20_000])
             },
-            fifo: dice.one_in(2),
+            fifo: rng.one_in(2),
             drop_ppm: if calm_network {
                 0
             } else {
-                dice.pick(&[0, 5_000, 50_000, 200_000])
+                rng.pick(&[0, 5_000, 50_000, 200_000])
             },
             duplicate_ppm: if calm_network {
                 0
             } else {
-                dice.pick(&[0, 10_000, 100_000])
+                rng.pick(&[0, 10_000, 100_000])
             },
-            renews_suspicion: dice.one_in(2),
-            handshake: dice.one_in(2),
-            is_old: dice.one_in(6),
-            unreachable_ppm: dice.pick(&[0, 300_000]),
+            renews_suspicion: rng.one_in(2),
+            handshake: rng.one_in(2),
+            uses_v0_1_messages: rng.one_in(6),
+            unreachable_ppm: rng.pick(&[0, 300_000]),
             sync_min_us,
             sync_max_us,
-            sync_fail_ppm: dice.pick(&[0, 0, 200, 2_000]),
-            fold_max: dice.pick(&[1, 2, 8, 1_000]),
-            mark_raise_ppm: dice.pick(&[20_000, 200_000, 1_000_000]),
-            apply_max_us: dice.pick(&[0, 0, MICROS_PER_MS, 30 * MICROS_PER_MS]),
-            installs_long: dice.one_in(30),
-            compact_every: dice.pick(&[0, 5, 10, 40, 40]),
-            keys: dice.range(1, 4) as u8,
-            client_every_us: dice.pick(&[300, MICROS_PER_MS, 4 * MICROS_PER_MS, 40 * MICROS_PER_MS]),
-            work: OperationWeights {
+            sync_fail_ppm: rng.pick(&[0, 0, 200, 2_000]),
+            fold_max: rng.pick(&[1, 2, 8, 1_000]),
+            mark_raise_ppm: rng.pick(&[20_000, 200_000, 1_000_000]),
+            apply_max_us: rng.pick(&[0, 0, MICROS_PER_MS, 30 * MICROS_PER_MS]),
+            slow_installs: rng.one_in(30),
+            compact_every: rng.pick(&[0, 5, 10, 40, 40]),
+            keys: rng.range(1, 4) as u8,
+            client_every_us: rng.pick(&[300, MICROS_PER_MS, 4 * MICROS_PER_MS, 40 * MICROS_PER_MS]),
+            operations: OperationWeights {
                 write: 100,
-                read: dice.pick(&[0, 20, 100]),
-                change: dice.pick(&[0, 1, 6]),
-                transfer: dice.pick(&[0, 1, 6]),
+                read: rng.pick(&[0, 20, 100]),
+                change: rng.pick(&[0, 1, 6]),
+                transfer: rng.pick(&[0, 1, 6]),
             },
-            fault_every_us: dice.pick(&[
+            fault_every_us: rng.pick(&[
                 None,
                 Some(60 * MICROS_PER_MS),
                 Some(120 * MICROS_PER_MS),
                 Some(200 * MICROS_PER_MS),
                 Some(600 * MICROS_PER_MS),
             ]),
-            faults: random_fault_weights(dice),
-            damage_max: dice.pick(&[1, 3, 12]),
+            faults: random_fault_weights(rng),
+            damage_max: rng.pick(&[1, 3, 12]),
             bug,
         }
     }
 }
 
 /// Generates small limits, so that every flow control window fills up and drains within a run.
-fn random_config(dice: &mut SeededRng) -> Config {
+fn random_config(rng: &mut SeededRng) -> Config {
     // A membership of all nodes must fit into one entry.
-    let entry_bytes_max = dice.size(450, 900);
+    let entry_bytes_max = rng.size_in_range(450, 900);
     let minimum = 2 * (entry_bytes_max + Entry::OVERHEAD_BYTES);
-    let heartbeat_ticks = dice.range(1, 4) as u32;
+    let heartbeat_ticks = rng.range(1, 4) as u32;
     Config {
         heartbeat_ticks,
-        election_ticks: heartbeat_ticks * dice.range(2, 5) as u32 + dice.range(0, 4) as u32,
+        election_ticks: heartbeat_ticks * rng.range(2, 5) as u32 + rng.range(0, 4) as u32,
         entry_bytes_max,
-        append_bytes_max: dice.pick(&[1, 300, 2_000, 1 << 20]),
-        inflight_count_max: dice.pick(&[1, 2, 8, 256]),
-        inflight_bytes_max: minimum * dice.pick(&[1, 2, 16]),
-        uncommitted_bytes_max: minimum * dice.pick(&[1, 4, 64]),
-        unapplied_bytes_max: minimum * dice.pick(&[1, 4, 64]),
-        cache_bytes_max: dice.pick(&[0, 500, 4_000, 1 << 20]),
-        retained_bytes_max: dice.pick(&[0, 1_000, 8_000]),
-        chunk_bytes_max: dice.pick(&[32, 100, 300, 4_096]),
-        chunk_inflight_max: dice.size(1, 4),
-        readers_max: dice.pick(&[2, 16, 1_000]),
+        append_bytes_max: rng.pick(&[1, 300, 2_000, 1 << 20]),
+        inflight_count_max: rng.pick(&[1, 2, 8, 256]),
+        inflight_bytes_max: minimum * rng.pick(&[1, 2, 16]),
+        uncommitted_bytes_max: minimum * rng.pick(&[1, 4, 64]),
+        unapplied_bytes_max: minimum * rng.pick(&[1, 4, 64]),
+        cache_bytes_max: rng.pick(&[0, 500, 4_000, 1 << 20]),
+        retained_bytes_max: rng.pick(&[0, 1_000, 8_000]),
+        chunk_bytes_max: rng.pick(&[32, 100, 300, 4_096]),
+        chunk_inflight_max: rng.size_in_range(1, 4),
+        readers_max: rng.pick(&[2, 16, 1_000]),
         #[cfg(feature = "seeded-bugs")]
         bug: None,
     }
 }
 
-fn random_fault_weights(dice: &mut SeededRng) -> FaultWeights {
-    let mut weight = |high: u64| if dice.one_in(2) { dice.range(1, high) } else { 0 };
+fn random_fault_weights(rng: &mut SeededRng) -> FaultWeights {
+    let mut weight = |high: u64| if rng.one_in(2) { rng.range(1, high) } else { 0 };
     FaultWeights {
         kill: weight(6),
         power_cut: weight(8),
         blackout: weight(3),
-        rot: weight(10),
+        bit_rot: weight(10),
         wipe: weight(4),
-        shorten: weight(6),
-        put_back: weight(6),
+        truncate: weight(6),
+        restore_old_copy: weight(6),
         partition: weight(6),
         one_way: weight(8),
         isolate: weight(10),

@@ -28,7 +28,7 @@ impl SeededRng {
     }
 
     /// Returns a size in `low..=high`.
-    pub(crate) fn size(&mut self, low: usize, high: usize) -> usize {
+    pub(crate) fn size_in_range(&mut self, low: usize, high: usize) -> usize {
         self.range(low as u64, high as u64) as usize
     }
 

@@ -22,10 +22,10 @@ const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
 impl World {
     /// Issues the next client operation.
     pub(crate) fn client_operation(&mut self) -> CheckResult {
-        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
-        let work = self.plan.work.clone();
+        let at = self.rng.next_below(self.nodes.len() as u64) as usize;
+        let work = self.plan.operations.clone();
         let total = work.write + work.read + work.change + work.transfer;
-        let draw = self.dice.next_below(total);
+        let draw = self.rng.next_below(total);
         if self.healing || draw < work.write {
             self.client_write(at)
         } else if draw < work.write + work.read {
@@ -48,8 +48,8 @@ impl World {
         if !self.is_reachable(at) {
             return Ok(());
         }
-        let key = self.dice.next_below(u64::from(self.plan.keys)) as u8;
-        let bytes = self.dice.size(0, self.plan.payload_max);
+        let key = self.rng.next_below(u64::from(self.plan.keys)) as u8;
+        let bytes = self.rng.size_in_range(0, self.plan.payload_max);
         let (now, stamp) = (self.now, self.stamps);
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
@@ -57,17 +57,17 @@ impl World {
         match process.proposer.session {
             SessionState::Closed => {
                 // The operator restarts the node, because a restarted node can open a new session.
-                if self.dice.one_in(20) {
+                if self.rng.one_in(20) {
                     self.stop(at, false)
                 } else {
                     Ok(())
                 }
             }
-            SessionState::Opening { asked_us } => {
-                if asked_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
+            SessionState::Opening { requested_us } => {
+                if requested_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
                     return Ok(());
                 }
-                process.proposer.session = SessionState::Opening { asked_us: Some(now) };
+                process.proposer.session = SessionState::Opening { requested_us: Some(now) };
                 let open = process.proposer.open_session_proposal();
                 self.step(at, Input::Propose(vec![open]))
             }
@@ -107,7 +107,7 @@ impl World {
             return Ok(());
         }
         self.counters.refusals += 1;
-        let give_up = self.dice.one_in(2);
+        let give_up = self.rng.one_in(2);
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -125,8 +125,8 @@ impl World {
         let stamp = write.stamp;
         process.proposer.pending.remove(&counter);
         self.oracle
-            .refusals
-            .record_rejection(stamp, self.oracle.once.took_effect(stamp))
+            .rejections
+            .record_rejection(stamp, self.oracle.exactly_once.took_effect(stamp))
     }
 
     /// Handles an entry applied on this node, and responds to the operations that this node proposed.
@@ -157,7 +157,7 @@ impl World {
                 }
                 return Ok(());
             }
-            ApplyOutcome::Nothing | ApplyOutcome::Membership => return Ok(()),
+            ApplyOutcome::Noop | ApplyOutcome::Membership => return Ok(()),
         };
         if (op.node, op.incarnation, op.boot)
             != (proposer.next.node, proposer.next.incarnation, proposer.next.boot)
@@ -173,12 +173,12 @@ impl World {
                 proposer.session = SessionState::Closed;
                 return Ok(());
             }
-            ApplyOutcome::Written { key, version, .. } => self.oracle.told.observe_version(key, version),
+            ApplyOutcome::Written { key, version, .. } => self.oracle.observations.observe_version(key, version),
             _ => {}
         }
         self.counters.writes_acked += 1;
-        self.oracle.told.observe_index(index);
-        self.oracle.once.check_acknowledged(write.stamp)
+        self.oracle.observations.observe_index(index);
+        self.oracle.exactly_once.check_acknowledged(write.stamp)
     }
 
     /// [`SimBug::SessionReused`]: the restarted node reuses the session of its first run, with the counter reset to 0.
@@ -197,9 +197,9 @@ impl World {
 
     /// A linearizable read of a random key on this node.
     pub(crate) fn client_read(&mut self, at: usize) -> CheckResult {
-        let key = self.dice.next_below(u64::from(self.plan.keys)) as u8;
-        let batch = if self.dice.one_in(4) {
-            self.dice.range(2, 4)
+        let key = self.rng.next_below(u64::from(self.plan.keys)) as u8;
+        let batch = if self.rng.one_in(4) {
+            self.rng.range(2, 4)
         } else {
             1
         };
@@ -211,7 +211,7 @@ impl World {
         if !self.is_reachable(at) {
             return Ok(());
         }
-        let before = self.oracle.told;
+        let before = self.oracle.observations;
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -273,7 +273,7 @@ impl World {
             process.reads.swap_remove(place);
             let version = machine.versions[usize::from(read.key)];
             linearizable_reads::check_served_read(&read.before, read.key, version)?;
-            self.oracle.told.observe_version(read.key, version);
+            self.oracle.observations.observe_version(read.key, version);
             self.counters.reads_served += 1;
             self.counters.reads_served_by_followers += u64::from(process.role != RoleKind::Leader);
         }
@@ -317,7 +317,7 @@ impl World {
         if let Some(node) = gone {
             return Some(Change::Remove(node.id));
         }
-        let add = self.healing || self.dice.one_in(2);
+        let add = self.healing || self.rng.one_in(2);
         let outside = self
             .nodes
             .iter()
@@ -330,10 +330,10 @@ impl World {
     }
 
     fn random_change(&mut self, leader: usize) -> Option<Change> {
-        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
-        if self.dice.one_in(3) {
+        let at = self.rng.next_below(self.nodes.len() as u64) as usize;
+        if self.rng.one_in(3) {
             let mut member = self.nodes[at].member();
-            member.address = format!("n{}:{}", member.id, self.dice.range(1, 9));
+            member.address = format!("n{}:{}", member.id, self.rng.range(1, 9));
             return Some(Change::Readdress(member));
         }
         let configuration = self.nodes[leader]
@@ -353,8 +353,8 @@ impl World {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
-        let at = self.dice.next_below(self.nodes.len() as u64);
-        let to = if self.dice.one_in(3) {
+        let at = self.rng.next_below(self.nodes.len() as u64);
+        let to = if self.rng.one_in(3) {
             None
         } else {
             Some(NodeId(at + 1))

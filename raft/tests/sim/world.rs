@@ -4,21 +4,21 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use raft::{
-    Body, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Input, Load, NodeId, Raft, RoleKind,
+    Body, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Input, LoadRequest, NodeId, Raft, RoleKind,
     Term,
 };
 
 use super::counters::Counters;
 use super::disk::Disk;
 use super::invariants::configuration_safety::Memberships;
-use super::invariants::monotone_progress::Cursors;
+use super::invariants::monotone_progress::MonotonicCounters;
 use super::invariants::suspects_do_not_count::VoteGrants;
 use super::invariants::{CheckResult, deferrable_ticks, justified_suspicion};
 use super::machine::{KEYS_MAX, OpId};
 use super::network::Network;
 use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;
-use super::plan::{MICROS_PER_MS, NODES_MAX, Plan};
+use super::plan::{MICROS_PER_MS, NODES_MAX, SimParameters};
 use super::rng::SeededRng;
 
 /// A scheduled event. Events of a process carry its generation (`life`).
@@ -26,46 +26,46 @@ use super::rng::SeededRng;
 pub(crate) enum SimEvent {
     Tick {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Deliver(u32),
     Synced {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Loaded {
         node: usize,
-        life: u64,
-        load: Box<Load>,
+        generation: u64,
+        load: Box<LoadRequest>,
     },
     Apply {
         node: usize,
-        life: u64,
+        generation: u64,
     },
-    MakeSnapshot {
+    CreateSnapshot {
         node: usize,
-        life: u64,
+        generation: u64,
         at_least: Index,
     },
     Install {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     /// A process exits after a failed sync.
     Exit {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Start {
         node: usize,
     },
-    SpaceReturns {
+    FreeSpace {
         node: usize,
-        life: u64,
+        generation: u64,
     },
     Client,
     Fault,
-    Mend,
+    Heal,
 }
 
 struct ScheduledEvent {
@@ -113,8 +113,8 @@ pub(crate) struct SimOptions {
 
 /// A simulated cluster.
 pub(crate) struct World {
-    pub(crate) plan: Plan,
-    pub(crate) dice: SeededRng,
+    pub(crate) plan: SimParameters,
+    pub(crate) rng: SeededRng,
     /// Virtual time since the start, in microseconds.
     pub(crate) now: u64,
     queue: BinaryHeap<Reverse<ScheduledEvent>>,
@@ -126,7 +126,7 @@ pub(crate) struct World {
     /// Whether the faults have ended and liveness is required.
     pub(crate) healing: bool,
     pub(crate) trace: bool,
-    lives: u64,
+    generations: u64,
     incarnations: u64,
     pub(crate) stamps: u64,
     /// Number of bit rot faults and wipes so far.
@@ -146,8 +146,8 @@ pub(crate) struct World {
 impl World {
     /// Creates the simulation for a seed and starts its initial cluster.
     pub(crate) fn new(seed: u64, wish: SimOptions) -> Result<World, super::invariants::Violation> {
-        let mut dice = SeededRng::new(seed);
-        let mut plan = Plan::generate(&mut dice, wish.sim_bug);
+        let mut rng = SeededRng::new(seed);
+        let mut plan = SimParameters::generate(&mut rng, wish.sim_bug);
         set_core_bug(&mut plan, wish.core_bug);
         plan.config
             .validate()
@@ -157,7 +157,7 @@ impl World {
         }
         let mut world = World {
             plan,
-            dice,
+            rng,
             now: 0,
             queue: BinaryHeap::with_capacity(1_024),
             order: 0,
@@ -167,7 +167,7 @@ impl World {
             counters: Counters::default(),
             healing: false,
             trace: wish.trace,
-            lives: 0,
+            generations: 0,
             incarnations: 0,
             stamps: 0,
             damages: 0,
@@ -192,7 +192,7 @@ impl World {
         for at in 0..total {
             let id = NodeId(at as u64 + 1);
             let incarnation = self.next_incarnation();
-            let uid = self.oracle.roll.uid(id, incarnation);
+            let uid = self.oracle.members.uid(id, incarnation);
             let disk = Disk::empty(self.plan.bug);
             self.nodes.push(Node {
                 id,
@@ -202,7 +202,7 @@ impl World {
                 copy: None,
                 lost_at: Index(0),
                 process: None,
-                life: 0,
+                generation: 0,
                 starting: false,
                 paused_until: 0,
                 slow_until: 0,
@@ -259,7 +259,7 @@ impl World {
             SimEvent::Client => {
                 self.counters.steps += 1;
                 let mean = self.plan.client_every_us;
-                let delay = self.dice.delay_with_mean(mean);
+                let delay = self.rng.delay_with_mean(mean);
                 self.schedule(delay, SimEvent::Client);
                 if self.quiet {
                     Ok(())
@@ -273,11 +273,11 @@ impl World {
                 }
                 self.counters.steps += 1;
                 let mean = self.plan.fault_every_us.expect("a world with faults");
-                let delay = self.dice.delay_with_mean(mean);
+                let delay = self.rng.delay_with_mean(mean);
                 self.schedule(delay, SimEvent::Fault);
                 self.inject_fault()
             }
-            SimEvent::Mend => {
+            SimEvent::Heal => {
                 self.net.heal_links();
                 Ok(())
             }
@@ -289,18 +289,18 @@ impl World {
     /// Handles an event of one process. It is dropped if the process has exited, and postponed while the process is
     /// paused.
     fn process_event(&mut self, event: SimEvent) -> CheckResult {
-        let (node, life) = match &event {
-            SimEvent::Tick { node, life }
-            | SimEvent::Synced { node, life }
-            | SimEvent::Loaded { node, life, .. }
-            | SimEvent::Apply { node, life }
-            | SimEvent::MakeSnapshot { node, life, .. }
-            | SimEvent::Install { node, life }
-            | SimEvent::Exit { node, life }
-            | SimEvent::SpaceReturns { node, life } => (*node, *life),
+        let (node, generation) = match &event {
+            SimEvent::Tick { node, generation }
+            | SimEvent::Synced { node, generation }
+            | SimEvent::Loaded { node, generation, .. }
+            | SimEvent::Apply { node, generation }
+            | SimEvent::CreateSnapshot { node, generation, .. }
+            | SimEvent::Install { node, generation }
+            | SimEvent::Exit { node, generation }
+            | SimEvent::FreeSpace { node, generation } => (*node, *generation),
             other => unreachable!("not an event of a process: {other:?}"),
         };
-        if self.nodes[node].life != life {
+        if self.nodes[node].generation != generation {
             return Ok(());
         }
         if self.nodes[node].paused_until > self.now {
@@ -309,7 +309,7 @@ impl World {
             return Ok(());
         }
         match event {
-            SimEvent::Tick { .. } => self.tick(node, life),
+            SimEvent::Tick { .. } => self.tick(node, generation),
             SimEvent::Synced { .. } => {
                 self.counters.steps += 1;
                 self.on_sync_completed(node)
@@ -319,17 +319,17 @@ impl World {
                 self.on_disk_read_completed(node, *load)
             }
             SimEvent::Apply { .. } => self.on_apply_timer(node),
-            SimEvent::MakeSnapshot { at_least, .. } => self.create_snapshot(node, at_least),
+            SimEvent::CreateSnapshot { at_least, .. } => self.create_snapshot(node, at_least),
             SimEvent::Install { .. } => self.install_snapshot(node),
             SimEvent::Exit { .. } => self.stop(node, false),
-            SimEvent::SpaceReturns { .. } => self.set_space(node, raft::DiskSpaceLevel::Ample),
+            SimEvent::FreeSpace { .. } => self.set_disk_space(node, raft::DiskSpaceLevel::Ample),
             _ => unreachable!("matched above"),
         }
     }
 
-    fn tick(&mut self, at: usize, life: u64) -> CheckResult {
+    fn tick(&mut self, at: usize, generation: u64) -> CheckResult {
         let period = self.plan.tick_us[at];
-        self.schedule(period, SimEvent::Tick { node: at, life });
+        self.schedule(period, SimEvent::Tick { node: at, generation });
         self.retry_writes(at)?;
         if let Some(process) = &mut self.nodes[at].process
             && process.raft.deferrable_ticks() > 0
@@ -350,7 +350,7 @@ impl World {
             return Ok(());
         }
         let node = &self.nodes[to];
-        let mut meant = envelope.meant.into_iter().flatten().peekable();
+        let mut meant = envelope.recipient_incarnations.into_iter().flatten().peekable();
         let other = meant.peek().is_some() && meant.all(|meant| meant != node.incarnation);
         if !node.is_up() || other || self.net.is_cut(envelope.from, to) {
             return self.drop_message(envelope.from, to);
@@ -375,7 +375,7 @@ impl World {
         self.counters.dropped += 1;
         let reported = self.nodes[from].is_up()
             && self.nodes[from].paused_until <= self.now
-            && self.dice.chance_ppm(self.plan.unreachable_ppm);
+            && self.rng.chance_ppm(self.plan.unreachable_ppm);
         if reported {
             self.step(from, Input::Unreachable(NodeId(to as u64 + 1)))
         } else {
@@ -386,11 +386,11 @@ impl World {
     /// Records the vote grants that are delivered to a candidate.
     fn record_grants(&mut self, to: usize, message: &raft::Message) {
         let sender = &message.sender;
-        let uid = self.oracle.roll.uid(sender.id, sender.incarnation);
+        let uid = self.oracle.members.uid(sender.id, sender.incarnation);
         let Some(process) = &mut self.nodes[to].process else {
             return;
         };
-        process.heard[sender.id.0 as usize] = Some(sender.incarnation);
+        process.seen_incarnations[sender.id.0 as usize] = Some(sender.incarnation);
         match &message.body {
             Body::VoteReply(reply) if reply.granted && sender.suspicion.is_none() => {
                 process.votes.record_grant(reply.term, uid);
@@ -398,7 +398,7 @@ impl World {
             Body::PreVoteReply(reply) if reply.granted && sender.suspicion.is_none() => {
                 process.pre_votes.record_grant(reply.term, uid);
             }
-            Body::TimeoutNow => process.asked = Some(message.term.max(process.term).next()),
+            Body::TimeoutNow => process.transfer_term = Some(message.term.max(process.term).next()),
             _ => {}
         }
     }
@@ -407,10 +407,10 @@ impl World {
 
     /// Starts a node from the contents of its disk.
     pub(crate) fn start(&mut self, at: usize) -> CheckResult {
-        self.lives += 1;
-        let life = self.lives;
-        let seed = self.dice.next_u64();
-        let phase = self.dice.next_below(self.plan.tick_us[at]);
+        self.generations += 1;
+        let generation = self.generations;
+        let seed = self.rng.next_u64();
+        let phase = self.rng.next_below(self.plan.tick_us[at]);
         let node = &mut self.nodes[at];
         node.disk.renews_suspicion = self.plan.renews_suspicion;
         node.starting = false;
@@ -445,7 +445,7 @@ impl World {
         let term = recovered.hard_state.term;
         let raft =
             Raft::new(self.plan.config, identity, recovered, seed).expect("the plan keeps to the limits");
-        node.life = life;
+        node.generation = generation;
         node.paused_until = 0;
         node.process = Some(Process {
             raft,
@@ -454,20 +454,20 @@ impl World {
             leader: None,
             space: raft::DiskSpaceLevel::Ample,
             memberships,
-            cursors: Cursors::at_startup(term),
-            given: applied,
+            cursors: MonotonicCounters::at_startup(term),
+            emitted_index: applied,
             apply_queue: Default::default(),
             apply_scheduled: false,
             installing: None,
             votes: VoteGrants::default(),
             pre_votes: VoteGrants::default(),
-            asked: None,
+            transfer_term: None,
             commit_at_election: None,
             compacted: applied.0,
-            proposer: Proposer::new(session, life),
+            proposer: Proposer::new(session, generation),
             reads: Vec::new(),
-            next_read: life << 32,
-            heard: Default::default(),
+            next_read: generation << 32,
+            seen_incarnations: Default::default(),
         });
         self.reuse_session(at);
         if self.trace {
@@ -479,7 +479,7 @@ impl World {
                 .status();
             self.print_trace(&format!("n{} starts: {status:?}", at + 1));
         }
-        self.schedule(phase, SimEvent::Tick { node: at, life });
+        self.schedule(phase, SimEvent::Tick { node: at, generation });
         self.drain_effects(at)
     }
 
@@ -488,14 +488,14 @@ impl World {
         if self.nodes[at].is_up() {
             self.end_process(at, power);
         } else if power {
-            self.nodes[at].disk.crash(true, &mut self.dice);
+            self.nodes[at].disk.crash(true, &mut self.rng);
         }
         if !self.nodes[at].starting {
             self.nodes[at].starting = true;
             let delay = if self.healing {
                 MICROS_PER_MS
             } else {
-                self.dice.delay_with_mean(60 * MICROS_PER_MS)
+                self.rng.delay_with_mean(60 * MICROS_PER_MS)
             };
             self.schedule(delay, SimEvent::Start { node: at });
         }
@@ -506,15 +506,15 @@ impl World {
         if self.trace {
             self.print_trace(&format!("n{} ends, power cut: {power}", at + 1));
         }
-        self.lives += 1;
+        self.generations += 1;
         let node = &mut self.nodes[at];
-        node.life = self.lives;
+        node.generation = self.generations;
         let process = node.process.take().expect("up");
         self.counters.unknowns += process.proposer.pending.len() as u64;
-        let (in_flight, between) = node.disk.crash(power, &mut self.dice);
+        let (in_flight, between) = node.disk.crash(power, &mut self.rng);
         self.counters.crashes_in_flight += u64::from(in_flight);
         self.counters.crashes_between_log_and_mark += u64::from(between);
-        let is_kept = node.copy.is_none() && self.plan.faults.put_back > 0 && self.dice.one_in(3);
+        let is_kept = node.copy.is_none() && self.plan.faults.restore_old_copy > 0 && self.rng.one_in(3);
         if is_kept && node.disk.log.last().id.index > Index(0) {
             node.copy = Some(Box::new(node.disk.clone()));
         }
@@ -538,7 +538,7 @@ pub(crate) fn bootstrap_entry(configuration: &Configuration) -> Entry {
         term: Term(1),
         index: Index(1),
     };
-    Entry::seal(
+    Entry::with_checksum(
         id,
         EntryKind::Configuration,
         configuration.encode(),
@@ -547,11 +547,11 @@ pub(crate) fn bootstrap_entry(configuration: &Configuration) -> Entry {
 }
 
 #[cfg(feature = "seeded-bugs")]
-fn set_core_bug(plan: &mut Plan, bug: Option<CoreBug>) {
+fn set_core_bug(plan: &mut SimParameters, bug: Option<CoreBug>) {
     plan.config.bug = bug;
 }
 
 #[cfg(not(feature = "seeded-bugs"))]
-fn set_core_bug(_: &mut Plan, bug: Option<CoreBug>) {
+fn set_core_bug(_: &mut SimParameters, bug: Option<CoreBug>) {
     assert!(bug.is_none());
 }

@@ -30,11 +30,11 @@ use domain::naming::Instance;
 pub(super) const ROWS: &[HandlerEntry] = rows! {
     QueryMcpServerRequest => QueryMcpServerResponse: query_mcp;
     ReleaseMcpServerRequest => ReleaseMcpServerResponse: release_mcp;
-    McpServerEndpointRequest => McpServerEndpointResponse: mcp_endpoint;
+    McpServerEndpointRequest => McpServerEndpointResponse: handle_mcp_endpoint;
     QueryAgentCardRequest => QueryAgentCardResponse: query_agent;
     ReleaseAgentCardRequest => ReleaseAgentCardResponse: release_agent;
-    AgentEndpointRequest => AgentEndpointResponse: agent_endpoint;
-    BatchAgentEndpointRequest => AgentEndpointResponse: agent_endpoints;
+    AgentEndpointRequest => AgentEndpointResponse: handle_agent_endpoint;
+    BatchAgentEndpointRequest => AgentEndpointResponse: handle_agent_endpoint_batch;
     QueryPromptRequest => QueryPromptResponse: query_prompt;
 };
 
@@ -101,8 +101,8 @@ async fn query_mcp<'a>(
             let slot = call
                 .services()
                 .clients
-                .expensive
-                .acquire(crate::grpc::guard::address(call), bytes)
+                .expensive_reads
+                .acquire(crate::grpc::guard::remote_ip(call), bytes)
                 .await?;
             let rendered = tokio::task::spawn_blocking(move || {
                 let _slot = slot;
@@ -138,7 +138,7 @@ async fn release_mcp<'a>(
         },
     };
     let how = if request.as_draft {
-        McpReleaseMode::Draft { is_there: false }
+        McpReleaseMode::Draft { must_exist: false }
     } else {
         McpReleaseMode::Version
     };
@@ -169,7 +169,7 @@ impl EndpointOperation {
     }
 }
 
-async fn mcp_endpoint<'a>(
+async fn handle_mcp_endpoint<'a>(
     call: &'a Call,
     request: McpServerEndpointRequest<'a>,
 ) -> Result<McpServerEndpointResponse<'a>, Failure> {
@@ -286,7 +286,7 @@ async fn release_agent<'a>(
 }
 
 /// Version and instance of an agent endpoint.
-fn agent_instance(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
+fn parse_agent_endpoint(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
     let missing = |name: &str| {
         Failure::invalid_parameter(format!("parameter `endpoint.{name}` can't be empty or null"))
     };
@@ -300,13 +300,13 @@ fn agent_instance(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Inst
     ))
 }
 
-async fn agent_endpoint<'a>(
+async fn handle_agent_endpoint<'a>(
     call: &'a Call,
     request: AgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
     let wish = EndpointOperation::parse(&request.kind)?;
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
-    let (version, instance) = agent_instance(call, &parse_json_object("endpoint", &request.endpoint)?)?;
+    let (version, instance) = parse_agent_endpoint(call, &parse_json_object("endpoint", &request.endpoint)?)?;
     let service = call.services().ai.agents.endpoint_service(
         &namespace,
         require_non_blank("agentName", &request.name)?,
@@ -321,7 +321,7 @@ async fn agent_endpoint<'a>(
     })
 }
 
-async fn agent_endpoints<'a>(
+async fn handle_agent_endpoint_batch<'a>(
     call: &'a Call,
     request: BatchAgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
@@ -337,7 +337,7 @@ async fn agent_endpoints<'a>(
                 "parameter `endpoints` must be a list of 1 to {ENDPOINTS_MAX} endpoints"
             ))
         })?;
-    let set = sent.iter().map(|sent| agent_instance(call, sent));
+    let set = sent.iter().map(|sent| parse_agent_endpoint(call, sent));
     let set = set.collect::<Result<Vec<_>, Failure>>()?;
     let version = set
         .first()
@@ -383,7 +383,7 @@ async fn query_prompt<'a>(
         &call.caller_recording_denials(),
     )?;
     if non_blank_value(&request.md5) == Some(selected.md5.hex().as_str()) {
-        return Err(Failure::Answer {
+        return Err(Failure::Response {
             code: code::NOT_MODIFIED,
             message: "not modified".to_owned(),
         });

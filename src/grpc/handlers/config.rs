@@ -23,7 +23,7 @@ use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// The handler table entries for config requests.
-pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
+pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
     ROWS.iter().chain(BORROWING_ROWS).chain(listen::ROWS)
 }
 
@@ -46,7 +46,7 @@ fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
             Err(error) => return malformed_body_response(&call, &error),
         };
         let id = request.request_id.clone();
-        let without_config = match read(&call, &request).await {
+        let without_config = match read_config(&call, &request).await {
             Ok(Some(reading)) => return response_with_content(&call, &reading, &request).await,
             // A client that gets "not found" deletes its cached config, so only a node that has caught up may send that
             // response.
@@ -67,23 +67,23 @@ async fn response_with_content(
     reading: &ServedVersion,
     request: &ConfigQueryRequest<'_>,
 ) -> EncodedResponse {
-    let (answer, id) = (response_without_content(reading), request.request_id.clone());
-    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
-        return EncodedResponse::from_result(Ok(not_modified_response(answer)), id);
+    let (response, id) = (response_without_content(reading), request.request_id.clone());
+    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| response.md5.as_deref() == Some(known)) {
+        return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
     }
     if let Some(json) = call
         .services()
         .clients
-        .large_texts
+        .large_contents
         .get_or_encode(reading.content())
         .await
     {
         call.compress(&json).await;
-        return call.response_with_field(&answer.with_request_id(id), "content", &json);
+        return call.response_with_field(&response.with_request_id(id), "content", &json);
     }
     let with_text = |content| ConfigQueryResponse {
         content: Some(content),
-        ..answer
+        ..response
     };
     EncodedResponse::from_result(
         content_as_utf8(reading.key(), reading.content()).map(with_text),
@@ -91,7 +91,7 @@ async fn response_with_content(
     )
 }
 
-async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<ServedVersion>, Failure> {
+async fn read_config(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<ServedVersion>, Failure> {
     guard::authorize_request(call, request).await?;
     let key = config_name(&request.tenant, &request.group, &request.data_id).key()?;
     let tag = non_blank_value(request.tag.as_ref());
@@ -150,13 +150,13 @@ fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> 
 
 /// Clients since 3.3 send the MD5 of their cached content. If it is current, the content is omitted from the response,
 /// and the client combines the remaining fields with its cached content.
-fn not_modified_response(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
+fn not_modified_response(response: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         content: None,
-        md5: answer.md5,
-        content_type: answer.content_type,
-        last_modified: answer.last_modified,
-        beta: answer.beta,
+        md5: response.md5,
+        content_type: response.content_type,
+        last_modified: response.last_modified,
+        beta: response.beta,
         ..ConfigQueryResponse::failure(code::NOT_MODIFIED, "not modified")
     }
 }

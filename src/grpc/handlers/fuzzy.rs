@@ -100,17 +100,17 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
     }
     let watched = services.watch_fuzzy(&watching.watch, asked.pattern, known, asked.initializing, visible);
     let (code, message) = match watched.await? {
-        PatternWatchResult::Whole => return Ok(R::ok()),
-        PatternWatchResult::Partly => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),
+        PatternWatchResult::Complete => return Ok(R::ok()),
+        PatternWatchResult::Truncated => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),
         PatternWatchResult::TooMany => (TOO_MANY_PATTERNS, "too many fuzzy watch patterns"),
     };
     Ok(R::failure(code, message))
 }
 
 /// Applies the client's current permissions to the names that it is notified of.
-pub(super) fn recheck_watch_permissions(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
-    let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, rights)
-        + recheck_watch_permissions_for_kind::<ServiceKey>(client, rights);
+pub(super) fn recheck_watch_permissions(client: &Client, permissions: &ClientPermissions<'_>) -> PermissionReview {
+    let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, permissions)
+        + recheck_watch_permissions_for_kind::<ServiceKey>(client, permissions);
     PermissionReview {
         withheld: partial,
         ..PermissionReview::default()
@@ -119,13 +119,13 @@ pub(super) fn recheck_watch_permissions(client: &Client, rights: &ClientPermissi
 
 fn recheck_watch_permissions_for_kind<K: FuzzyMessages>(
     client: &Client,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> usize {
     let watching = client.find_extension::<FuzzyWatchState<K>>();
     let is_partial = watching.is_some_and(|watching| {
         watching
             .watch
-            .recheck_permissions(|text| pattern_visibility_filter::<K>(text, rights))
+            .recheck_permissions(|text| pattern_visibility_filter::<K>(text, permissions))
     });
     usize::from(is_partial)
 }
@@ -133,14 +133,14 @@ fn recheck_watch_permissions_for_kind<K: FuzzyMessages>(
 /// The matches of a pattern that the client may read.
 fn pattern_visibility_filter<K: FuzzyMessages>(
     text: &str,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> VisibilityFilter {
     let namespace = text.split(">>").next().unwrap_or_default();
     // The same rule as in `guard::check_pattern_access`.
     if !namespace.contains('*') {
-        return rights.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
+        return permissions.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
-    match rights.satisfies_requirement(&AccessRequirement::Administrator) {
+    match permissions.satisfies_requirement(&AccessRequirement::Administrator) {
         true => VisibilityFilter::everything(),
         false => VisibilityFilter::nothing(),
     }
@@ -179,7 +179,7 @@ impl<K: FuzzyMessages> FuzzyWatchState<K> {
             let (alive, gone) = oneshot::channel::<Infallible>();
             let pusher = FuzzyStreamPusher(Arc::clone(client), PhantomData::<fn() -> K>);
             let (services, watched) = (Arc::clone(call.services()), Arc::clone(&watch));
-            call.tasks().spawn_while_running(async move {
+            call.tasks().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
                     () = services.run_fuzzy_notifier(&watched, &pusher) => {

@@ -31,8 +31,8 @@ async fn handle_lock_operation<'a>(
     call: &'a Call,
     request: LockOperationRequest<'a>,
 ) -> Result<LockOperationResponse<'a>, Failure> {
-    let edit = parse_lock_edit(call, &request)?;
-    let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::Leave { .. });
+    let edit = parse_lock_operation(call, &request)?;
+    let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::CancelWait { .. });
     // A connection's locks are released when it closes, unless their owner has an ID that outlives the connection.
     let kept = call.client.extension(|| ConnectionLocks {
         id: Arc::clone(&call.client.id),
@@ -40,8 +40,8 @@ async fn handle_lock_operation<'a>(
         tasks: call.tasks().clone(),
     });
     kept.ok_or(Failure::unregistered())?;
-    let answer = call.services().locks.apply_edit(edit, &call.caller()).await?;
-    let lock_result = to_lock_result(answer);
+    let response = call.services().locks.apply_edit(edit, &call.caller()).await?;
+    let lock_result = to_lock_result(response);
     Ok(LockOperationResponse {
         result: lock_result.success,
         lock_result: (!is_renewal).then_some(lock_result),
@@ -49,9 +49,9 @@ async fn handle_lock_operation<'a>(
     })
 }
 
-fn to_lock_result(answer: LockOutcome) -> LockResult<'static> {
+fn to_lock_result(response: LockOutcome) -> LockResult<'static> {
     let number = |count: u32| i32::try_from(count).unwrap_or(i32::MAX);
-    match answer {
+    match response {
         LockOutcome::Held { count, token } => LockResult {
             success: true,
             reentrant_count: number(count),
@@ -72,16 +72,16 @@ fn to_lock_result(answer: LockOutcome) -> LockResult<'static> {
             success: true,
             ..LockResult::default()
         },
-        LockOutcome::Refused(refusal) => LockResult {
-            error_message: Some(refusal.to_string().into()),
+        LockOutcome::Refused(rejection) => LockResult {
+            error_message: Some(rejection.to_string().into()),
             ..LockResult::default()
         },
     }
 }
 
-fn parse_lock_edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<LockEdit, Failure> {
+fn parse_lock_operation(call: &Call, request: &LockOperationRequest<'_>) -> Result<LockEdit, Failure> {
     let asked = &request.instance;
-    let lock = key(asked)?;
+    let lock = parse_lock_key(asked)?;
     let connection = &*call.client.id;
     let owner = asked.owner.as_deref().filter(|owner| !owner.trim().is_empty());
     let owner: Box<str> = validate_lock_field("owner", owner.unwrap_or(connection))?.into();
@@ -97,16 +97,16 @@ fn parse_lock_edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Lo
                 .and_then(|ms| u64::try_from(ms).ok())
                 .unwrap_or(0)
                 .min(WAIT_MS_MAX),
-            asker: asker(),
+            requester: asker(),
             lock,
         },
         "RENEW" => LockEdit::Renew {
             lease_ms: lease_ms(asked)?,
-            asker: asker(),
+            requester: asker(),
             lock,
         },
         "RELEASE" => LockEdit::Release { lock, owner },
-        "CANCEL_WAIT" => LockEdit::Leave { lock, owner },
+        "CANCEL_WAIT" => LockEdit::CancelWait { lock, owner },
         other => {
             return Err(invalid_lock_parameter(format!(
                 "lockOperationEnum {other} is not allowed for clients"
@@ -115,7 +115,7 @@ fn parse_lock_edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Lo
     })
 }
 
-fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
+fn parse_lock_key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
     let kind = Kind::parse(&asked.lock_type)
         .ok_or_else(|| invalid_lock_parameter(format!("unknown lockType {}", asked.lock_type)))?;
     Ok(LockKey {
@@ -143,7 +143,7 @@ fn lease_ms(asked: &LockInstance<'_>) -> Result<u64, Failure> {
 
 /// An invalid parameter, reported with `errorCode` 0 as by the Java server.
 fn invalid_lock_parameter(message: String) -> Failure {
-    Failure::Answer { code: 0, message }
+    Failure::Response { code: 0, message }
 }
 
 /// State of a connection that has used locks.
@@ -157,7 +157,7 @@ impl Drop for ConnectionLocks {
     fn drop(&mut self) {
         let (id, services) = (Arc::clone(&self.id), Arc::clone(&self.services));
         self.tasks
-            .spawn_while_running(async move { services.locks.release_connection(&id).await });
+            .spawn_until_shutdown(async move { services.locks.release_connection(&id).await });
     }
 }
 

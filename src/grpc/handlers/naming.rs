@@ -30,7 +30,7 @@ const SERVICE_INFO: &str = "serviceInfo";
 const PAGE_SIZE_MAX: i32 = 500;
 
 /// The handler table entries for naming requests.
-pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
+pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
     ROWS.iter().chain(reading::ROWS)
 }
 
@@ -52,13 +52,13 @@ pub(super) fn on_client_connected(client: &Client, gateway: &Gateway) {
 /// Suspends pushes of services that the client may not read, and resumes the permitted ones.
 pub(super) fn recheck_subscription_permissions(
     client: &Client,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> PermissionReview {
     let Some(connected) = client.find_extension::<NamingClientState>() else {
         return PermissionReview::default();
     };
     let mut may_read =
-        |service: &ServiceKey| rights.satisfies_requirement(&service_read_requirement(service));
+        |service: &ServiceKey| permissions.satisfies_requirement(&service_read_requirement(service));
     connected.client.recheck_permissions(&mut may_read)
 }
 
@@ -90,7 +90,7 @@ const ROWS: &[HandlerEntry] = rows! {
     InstanceRequest => InstanceResponse: handle_instance_request;
     BatchInstanceRequest => BatchInstanceResponse: handle_batch_instance_request;
     PersistentInstanceRequest => InstanceResponse: handle_persistent_instance_request;
-    ServiceListRequest => ServiceListResponse: list;
+    ServiceListRequest => ServiceListResponse: list_services;
 };
 
 /// Registers or deregisters an ephemeral instance. It replaces the instance that this connection has registered for the
@@ -177,7 +177,7 @@ async fn handle_persistent_instance_request<'a>(
     })
 }
 
-async fn list<'a>(
+async fn list_services<'a>(
     call: &'a Call,
     request: ServiceListRequest<'a>,
 ) -> Result<ServiceListResponse<'a>, Failure> {

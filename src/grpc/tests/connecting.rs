@@ -32,7 +32,7 @@ async fn java_handshake_registers_client_with_its_setup() {
 async fn server_abilities_are_sent_only_if_client_sent_abilities() {
     let port = TestGrpcPort::open();
     let mut client = port.client().await;
-    let mut stream = client.stream().await;
+    let mut stream = client.open_stream().await;
     let mut with_table = setup_request();
     with_table.ability_table = Some([("fuzzyWatch".into(), true)].into());
     stream.send(&with_table).await;
@@ -51,7 +51,7 @@ async fn server_abilities_are_sent_only_if_client_sent_abilities() {
 async fn early_request_waits_for_setup() {
     let port = TestGrpcPort::open();
     let mut client = port.client().await;
-    let mut stream = client.stream().await;
+    let mut stream = client.open_stream().await;
     let started = Instant::now();
     let (health, ()) = tokio::join!(client.health_check(), async {
         sleep(Duration::from_millis(100)).await;
@@ -69,7 +69,7 @@ async fn connection_without_setup_gets_unregistered_error() {
     let started = Instant::now();
     assert_eq!(client.health_check().await.codes(), (301, 301));
     assert_eq!(started.elapsed(), Duration::from_millis(200));
-    let mut stream = client.stream().await;
+    let mut stream = client.open_stream().await;
     stream.send(&setup_request()).await;
     assert_eq!(client.health_check().await.codes(), (200, 0));
     // The end of the stream unregisters the client, and later requests do not wait for a registration.
@@ -96,7 +96,7 @@ async fn connection_without_setup_gets_unregistered_error() {
 
 #[tokio::test(start_paused = true)]
 async fn starting_node_rejects_clients() {
-    let port = TestGrpcPort::loading();
+    let port = TestGrpcPort::open_unready();
     let mut client = port.client().await;
     for kind in ["ServerCheckRequest", "HealthCheckRequest", "WhoKnows"] {
         assert_eq!(
@@ -105,7 +105,7 @@ async fn starting_node_rejects_clients() {
             "{kind}"
         );
     }
-    let mut stream = client.stream().await;
+    let mut stream = client.open_stream().await;
     stream.send(&setup_request()).await;
     assert!(stream.next().await.is_none());
     client.wait_until_closed().await;
@@ -115,7 +115,7 @@ async fn starting_node_rejects_clients() {
 
 #[tokio::test(start_paused = true)]
 async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
-    let port = TestGrpcPort::loading();
+    let port = TestGrpcPort::open_unready();
     port.gateway.readiness.set_naming_only();
     let (mut client, _stream, _) = port.registered_client().await;
     assert_eq!(client.health_check().await.codes(), (200, 0));
@@ -159,7 +159,7 @@ async fn second_setup_and_second_stream_have_no_effect() {
             ..setup_request()
         })
         .await;
-    assert_eq!(client.try_stream().await.err().as_deref(), Some("8"));
+    assert_eq!(client.try_open_stream().await.err().as_deref(), Some("8"));
     assert_eq!(client.health_check().await.codes(), (200, 0));
     assert!(!ours.is_unregistered());
     assert_eq!(
@@ -264,23 +264,23 @@ async fn shutdown_ends_streams_and_completes_pending_requests() {
     let port = TestGrpcPort::open();
     let (mut client, mut stream, _) = port.registered_client().await;
     let slow = ConfigPublishRequest::default();
-    let (answer, ()) = tokio::join!(client.call(&slow), async {
+    let (response, ()) = tokio::join!(client.call(&slow), async {
         sleep(Duration::from_millis(500)).await;
         let started = Instant::now();
         port.clients.begin();
         assert!(stream.next().await.is_none());
         assert_eq!(started.elapsed(), Duration::ZERO);
     });
-    assert_eq!(answer.codes(), (200, 0));
+    assert_eq!(response.codes(), (200, 0));
     assert!(port.clients.wait_for_tasks(Duration::from_secs(1)).await);
     client.wait_until_closed().await;
     // New clients are rejected with the reason.
     let mut late = port.client().await;
-    let CallOutcome::Status(status, why) = late.health_check().await else {
+    let CallOutcome::Status(status, reason) = late.health_check().await else {
         panic!("it is served");
     };
-    assert_eq!((&*status, &*why), ("14", "this node is stopping"));
-    assert_eq!(late.try_stream().await.err().as_deref(), Some("14"));
+    assert_eq!((&*status, &*reason), ("14", "this node is stopping"));
+    assert_eq!(late.try_open_stream().await.err().as_deref(), Some("14"));
     port.network.begin();
     assert!(port.network.wait_for_tasks(Duration::from_secs(20)).await);
 }
@@ -290,7 +290,7 @@ async fn shutdown_ends_streams_and_completes_pending_requests() {
 async fn unregistered_stream_does_not_delay_shutdown() {
     let port = TestGrpcPort::open();
     let mut client = port.client().await;
-    let mut stream = client.stream().await;
+    let mut stream = client.open_stream().await;
     let started = Instant::now();
     port.clients.begin();
     assert!(stream.next().await.is_none());

@@ -75,12 +75,12 @@ async fn unsupported_ai_request_is_rejected_with_expected_type() {
         ("QueryPromptRequest", "QueryPromptResponse"),
         ("BatchAgentEndpointRequest", "AgentEndpointResponse"),
     ] {
-        let answer = client
+        let response = client
             .call_with_type(asked, br#"{"requestId":"7"}"#)
             .await
             .expect_response();
-        assert_eq!(answer.type_name(), answered);
-        let body = json(&answer);
+        assert_eq!(response.type_name(), answered);
+        let body = json(&response);
         assert_eq!(
             (&body["resultCode"], &body["errorCode"]),
             (&500.into(), &501.into())
@@ -99,11 +99,11 @@ async fn failures_use_response_type_that_clients_expect() {
             data_id: name.into(),
             ..ConfigRemoveRequest::default()
         };
-        let answer = client.call(&request).await.expect_response();
-        let body = json(&answer);
+        let response = client.call(&request).await.expect_response();
+        let body = json(&response);
         assert_eq!(body["requestId"], "7");
         (
-            answer.type_name().to_owned(),
+            response.type_name().to_owned(),
             body["resultCode"].clone(),
             body["errorCode"].clone(),
         )
@@ -188,7 +188,7 @@ async fn malformed_message_fails_only_its_request() {
 async fn gzip_is_accepted_if_declared() {
     let port = TestGrpcPort::open();
     let (mut client, _stream, _) = port.registered_client().await;
-    let plain = nacos::payload(&HealthCheckRequest::default());
+    let plain = nacos::encode_payload(&HealthCheckRequest::default());
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&plain).unwrap();
     let frame = encode_grpc_frame(&encoder.finish().unwrap(), true);
@@ -213,8 +213,8 @@ async fn ten_megabyte_messages_work_in_both_directions() {
         data_id: "10000000".into(),
         ..ConfigQueryRequest::default()
     };
-    let answer = client.call(&query).await.expect_response();
-    assert_eq!(json(&answer)["content"].as_str().map(str::len), Some(10_000_000));
+    let response = client.call(&query).await.expect_response();
+    assert_eq!(json(&response)["content"].as_str().map(str::len), Some(10_000_000));
 }
 
 #[tokio::test(start_paused = true)]
@@ -323,17 +323,17 @@ async fn incomplete_request_bytes_are_limited_per_connection() {
         started.push((response, body));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let mut refused = 0;
+    let mut rejected = 0;
     for (response, _body) in started {
         let answer = tokio::time::timeout(Duration::from_millis(1), response).await;
         if let Ok(Ok(answer)) = answer {
             assert_eq!(answer.headers()["grpc-status"], "8");
-            refused += 1;
+            rejected += 1;
         }
     }
     assert!(
-        refused >= 8,
-        "40 MiB where there is room for 32: {refused} refused"
+        rejected >= 8,
+        "40 MiB where there is room for 32: {rejected} refused"
     );
     let (mut other, _stream, _) = port.registered_client().await;
     assert_eq!(other.health_check().await.codes(), (200, 0));
@@ -349,9 +349,9 @@ fn split_setup_message(bytes: usize) -> (Bytes, Bytes) {
 #[tokio::test(start_paused = true)]
 async fn incomplete_stream_message_is_counted_and_times_out() {
     let port = TestGrpcPort::open();
-    let whole_room = || port.gateway.bodies.try_reserve(BODIES_BYTES_MAX).is_some();
+    let whole_room = || port.gateway.body_budget.try_reserve(BODIES_BYTES_MAX).is_some();
     let mut client = port.client().await;
-    let mut stream = client.stream().await;
+    let mut stream = client.open_stream().await;
     let started = Instant::now();
     let (first, second) = split_setup_message(1 << 19);
     // The message arrives slowly, but before the timeout.
@@ -383,7 +383,7 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
     let (mut other, mut large, theirs) = port.registered_client().await;
     let _all = port
         .gateway
-        .bodies
+        .body_budget
         .try_reserve(BODIES_BYTES_MAX)
         .expect("nobody has any");
     let (first, second) = split_setup_message(1 << 10);
@@ -411,10 +411,10 @@ async fn declared_length_is_reserved_before_data_arrives() {
         started.push((response, body));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let mut refused = 0;
+    let mut rejected = 0;
     for (response, _body) in started {
         let answer = tokio::time::timeout(Duration::from_millis(1), response).await;
-        refused += usize::from(answer.is_ok());
+        rejected += usize::from(answer.is_ok());
     }
-    assert_eq!(refused, 600 - 512, "64 KiB each, of 32 MiB");
+    assert_eq!(rejected, 600 - 512, "64 KiB each, of 32 MiB");
 }

@@ -11,7 +11,7 @@ use crate::grpc::{self, PushError};
 
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
+async fn push_config_change(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
     let message = |id| ConfigChangeNotifyRequest {
         request_id: Some(id),
         data_id: data_id.into(),
@@ -26,7 +26,7 @@ async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
 async fn ack_is_matched_by_id_regardless_of_type() {
     let port = TestGrpcPort::open();
     let (_client, mut stream, ours) = port.registered_client().await;
-    let (first, second, ()) = tokio::join!(notify(&ours, "a"), notify(&ours, "b"), async {
+    let (first, second, ()) = tokio::join!(push_config_change(&ours, "a"), push_config_change(&ours, "b"), async {
         let (a, b) = (stream.next().await.unwrap(), stream.next().await.unwrap());
         assert_eq!(
             (json(&a)["dataId"].as_str(), json(&b)["dataId"].as_str()),
@@ -53,7 +53,7 @@ async fn ack_is_matched_by_id_regardless_of_type() {
 async fn ack_without_result_fails_and_missing_ack_times_out() {
     let port = TestGrpcPort::open();
     let (_client, mut stream, ours) = port.registered_client().await;
-    let (refused, ()) = tokio::join!(notify(&ours, "a"), async {
+    let (rejected, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         let push = stream.next().await.unwrap();
         let id = json(&push)["requestId"].as_str().unwrap().to_owned();
         stream
@@ -63,14 +63,14 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
             )
             .await;
     });
-    assert!(matches!(refused, Err(PushError::Refused { .. })));
+    assert!(matches!(rejected, Err(PushError::Refused { .. })));
     let started = Instant::now();
-    assert_eq!(notify(&ours, "b").await, Err(PushError::Late));
+    assert_eq!(push_config_change(&ours, "b").await, Err(PushError::TimedOut));
     assert_eq!(started.elapsed(), ACK_TIMEOUT);
     let push = stream.next().await.unwrap();
     stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     let pushes = &port.metrics.pushes;
-    assert_eq!((pushes.sent.load(Relaxed), pushes.late.load(Relaxed)), (2, 1));
+    assert_eq!((pushes.sent.load(Relaxed), pushes.timed_out.load(Relaxed)), (2, 1));
 }
 
 /// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.
@@ -102,7 +102,7 @@ async fn large_push_does_not_time_out_while_client_reads() {
         assert!(stream.next().await.is_some());
         Instant::now()
     });
-    assert_eq!(late, Err(PushError::Late));
+    assert_eq!(late, Err(PushError::TimedOut));
     assert_eq!(sent.elapsed(), ACK_TIMEOUT + Duration::from_secs(6));
     assert_eq!(port.metrics.pushes.sent.load(Relaxed), 2);
 }
@@ -111,12 +111,12 @@ async fn large_push_does_not_time_out_while_client_reads() {
 async fn pending_push_fails_on_disconnect() {
     let port = TestGrpcPort::open();
     let (client, mut stream, ours) = port.registered_client().await;
-    let (gone, ()) = tokio::join!(notify(&ours, "a"), async {
+    let (gone, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         assert!(stream.next().await.is_some());
         client.driver.abort();
     });
-    assert_eq!(gone, Err(PushError::Gone));
-    assert_eq!(notify(&ours, "a").await, Err(PushError::Gone));
+    assert_eq!(gone, Err(PushError::Disconnected));
+    assert_eq!(push_config_change(&ours, "a").await, Err(PushError::Disconnected));
 }
 
 /// One client never reads from its socket. It receives fewer and fewer messages, uses bounded memory, delays no other
@@ -146,7 +146,7 @@ async fn stalled_client_delays_no_other() {
     let (mut mute_stream, mute) = tokio::select! {
         registered = async {
             let id = client.server_check().await;
-            let mut stream = client.stream().await;
+            let mut stream = client.open_stream().await;
             stream.send(&setup_request()).await;
             assert_eq!(client.health_check().await.codes(), (200, 0));
             (stream, port.gateway.connections().find(&id).unwrap())
@@ -172,7 +172,7 @@ async fn stalled_client_delays_no_other() {
     );
     // Other clients are not affected.
     let started = Instant::now();
-    let (pushed, ()) = tokio::join!(notify(&ours, "a"), async {
+    let (pushed, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         let push = stream.next().await.unwrap();
         stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     });

@@ -19,8 +19,8 @@ pub(super) use ::support::grpc_client::{
 };
 use engine::error::Error;
 use engine::listener::ConnectionStreamKind;
-use engine::listener::{Limits, Listener, Server};
-use engine::metrics::Grpc;
+use engine::listener::{Limits, Listener, ListenerState};
+use engine::metrics::GrpcMetrics;
 use engine::shutdown::Shutdown;
 use engine::tls::Tls;
 
@@ -30,8 +30,8 @@ const SOCKET_BYTES: usize = 64 << 10;
 /// The gRPC port of a node without services.
 pub(super) struct TestGrpcPort {
     pub gateway: Arc<Gateway>,
-    pub metrics: Arc<Grpc>,
-    server: Arc<Server>,
+    pub metrics: Arc<GrpcMetrics>,
+    server: Arc<ListenerState>,
     pub clients: Shutdown,
     pub network: Shutdown,
 }
@@ -39,15 +39,15 @@ pub(super) struct TestGrpcPort {
 impl TestGrpcPort {
     /// A node that has loaded its data.
     pub(super) fn open() -> TestGrpcPort {
-        let port = TestGrpcPort::loading();
+        let port = TestGrpcPort::open_unready();
         port.gateway.readiness.set_current();
         port
     }
 
     /// A node that has not loaded its data yet.
-    pub(super) fn loading() -> TestGrpcPort {
+    pub(super) fn open_unready() -> TestGrpcPort {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
-        let metrics = Arc::new(Grpc::new(ROWS.iter().map(|row| row.name)));
+        let metrics = Arc::new(GrpcMetrics::new(ROWS.iter().map(|row| row.name)));
         let gateway = Gateway::from_parts(
             None,
             HandlerTable::new(ROWS.iter()),
@@ -56,7 +56,7 @@ impl TestGrpcPort {
             clients.clone(),
         );
         let local = ([127, 0, 0, 1], 9848).into();
-        let server = Server::new(
+        let server = ListenerState::new(
             None,
             gateway.clone(),
             Limits::default(),
@@ -77,7 +77,7 @@ impl TestGrpcPort {
     }
 
     /// A node that has loaded its data, listening on a real socket.
-    pub(super) fn on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcPort, SocketAddr) {
+    pub(super) fn open_on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcPort, SocketAddr) {
         let port = TestGrpcPort::open();
         let listener = Listener::bind(([127, 0, 0, 1], 0).into(), Limits::default()).expect("a free port");
         let address = listener.local_address();
@@ -115,13 +115,13 @@ impl TestGrpcPort {
 }
 
 const ROWS: &[HandlerEntry] = rows! {
-    HealthCheckRequest => HealthCheckResponse: health;
+    HealthCheckRequest => HealthCheckResponse: handle_health_check;
     ConfigQueryRequest => ConfigQueryResponse: query;
     ConfigPublishRequest => ConfigPublishResponse: publish;
     ConfigRemoveRequest => ConfigRemoveResponse: remove;
 };
 
-async fn health<'a>(_: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckResponse<'a>, Failure> {
+async fn handle_health_check<'a>(_: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckResponse<'a>, Failure> {
     Ok(HealthCheckResponse::ok())
 }
 

@@ -100,7 +100,7 @@ async fn tls_and_plaintext_share_port_and_certificate_reloads() {
     let files = tls_file_paths(dir.path());
     install_certificate(&files, "first");
     let tls = Arc::new(Tls::load(files.clone(), Protocol::Http2).expect("a certificate"));
-    let (port, address) = TestGrpcPort::on_socket(Some(tls.clone()));
+    let (port, address) = TestGrpcPort::open_on_socket(Some(tls.clone()));
     let (mut clear, _clear_stream, _) = Client::connect(address).await.register_connection().await;
     let encrypted = connect(address, "first").await.expect("a connection");
     let (mut encrypted, _stream, _) = encrypted.register_connection().await;
@@ -137,10 +137,10 @@ async fn plaintext_is_rejected_when_tls_is_required() {
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
         .with_required(true);
-    let (port, address) = TestGrpcPort::on_socket(Some(Arc::new(tls)));
+    let (port, address) = TestGrpcPort::open_on_socket(Some(Arc::new(tls)));
     let mut clear = Client::connect(address).await;
-    let refused = clear.health_check().await.status();
-    assert!(refused.starts_with('7'), "{refused}");
+    let rejected = clear.health_check().await.status();
+    assert!(rejected.starts_with('7'), "{rejected}");
     clear.wait_until_closed().await;
     assert!(port.gateway.connections().is_empty());
     let (mut encrypted, _stream, _) = connect(address, "first")
@@ -153,7 +153,7 @@ async fn plaintext_is_rejected_when_tls_is_required() {
 
 #[tokio::test]
 async fn tls_connection_is_closed_without_certificate() {
-    let (_port, address) = TestGrpcPort::on_socket(None);
+    let (_port, address) = TestGrpcPort::open_on_socket(None);
     assert!(connect(address, "first").await.is_err());
     Client::connect(address).await.register_connection().await;
 }

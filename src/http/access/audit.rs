@@ -18,47 +18,47 @@ const PAGE_SIZE_MAX: u64 = 1_000;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/activity"        Checked Log V3 activity;
+    Get "/v3/console/rnacos/activity"        Checked Log V3 search_activity;
     Get "/v3/console/rnacos/activity/export" Checked Log V3 export_activity;
     Get "/v3/console/rnacos/audit"           Users   Log V3 search;
     Get "/v3/console/rnacos/audit/export"    Users   Log V3 export;
 };
 
 fn search(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, (below, size)) = (audit_filter(&call.params)?, page(&call.params)?);
+    let (wanted, (below, size)) = (audit_filter(&call.params)?, parse_page_params(&call.params)?);
     call.reply_expensive_read(move |services| services.access.search_audit_log(&wanted, below, size))
 }
 
 /// Parses the page cursor (an exclusive upper bound for row numbers) and the page size.
-fn page(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
+fn parse_page_params(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
     let size = params.number("pageSize", "long")?.unwrap_or(PAGE_SIZE);
     let size = usize::try_from(size.clamp(1, PAGE_SIZE_MAX)).unwrap_or(1);
     Ok((params.number("below", "long")?, size))
 }
 
-fn activity(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, (below, size)) = (activity_filter(&call.params)?, page(&call.params)?);
-    let rights = call.permissions();
-    call.reply_expensive_read(move |services| services.activity(&rights, &wanted, below, size))
+fn search_activity(call: Call<'_>) -> Result<HandlerOutput> {
+    let (wanted, (below, size)) = (activity_filter(&call.params)?, parse_page_params(&call.params)?);
+    let permissions = call.permissions();
+    call.reply_expensive_read(move |services| services.activity(&permissions, &wanted, below, size))
 }
 
 fn export_activity(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, rights) = (activity_filter(&call.params)?, call.permissions());
+    let (wanted, permissions) = (activity_filter(&call.params)?, call.permissions());
     let services = Arc::clone(call.services);
     call.reply_export(move || {
-        reply::json_lines(move |writer| services.export_activity(&rights, &wanted, writer))
+        reply::json_lines(move |writer| services.export_activity(&permissions, &wanted, writer))
     })
 }
 
 fn activity_filter(params: &Params<'_>) -> Result<ActivityFilter> {
     let given = |name| params.get(name).filter(|text| !text.is_empty());
-    let kinds = params.elements("kind").into_iter().map(|name| {
+    let kinds = params.list_elements("kind").into_iter().map(|name| {
         serde_json::from_value(name.as_str().into())
             .map_err(|_unknown| Error::Invalid(format!("unknown resource kind '{name:.64}'")))
     });
     Ok(ActivityFilter {
         audit: audit_filter(params)?,
-        part: SearchPattern::substring(given("part").unwrap_or_default())?,
+        search: SearchPattern::substring(given("part").unwrap_or_default())?,
         namespace: given("namespaceId").map(NamespaceId::new),
         kinds: kinds.collect::<Result<_>>()?,
         name: given("name").map(str::to_owned),

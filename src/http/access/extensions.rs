@@ -16,10 +16,10 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 list_unauthorized_requests;
-    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 logins;
+    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 list_logins;
     Get    "/v3/console/rnacos/access/required"  Users Nothing V3 get_auth_required;
     Put    "/v3/console/rnacos/access/required"  Users Leader  V3 set_auth_required;
-    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 tokens;
+    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 list_tokens;
     Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
     Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
     Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective_permissions;
@@ -38,19 +38,19 @@ fn list_unauthorized_requests(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move {
         Ok(services
             .access
-            .cluster_wide(&services.cluster.others)
+            .cluster_wide(&services.cluster.peers)
             .cluster_unauthorized_requests()
             .await)
     })
 }
 
 /// Successful and failed logins on all nodes.
-fn logins(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_logins(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         Ok(services
             .access
-            .cluster_wide(&services.cluster.others)
+            .cluster_wide(&services.cluster.peers)
             .cluster_logins()
             .await)
     })
@@ -100,18 +100,18 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
         if wanted && !force {
             let observed = services
                 .access
-                .cluster_wide(&services.cluster.others)
+                .cluster_wide(&services.cluster.peers)
                 .cluster_unauthorized_requests()
                 .await;
             let since = clock::wall_ms() - OBSERVATION_WINDOW_MS;
-            let refused = observed
+            let rejected = observed
                 .requests
                 .iter()
                 .filter(|row| row.last_ms >= since)
                 .count();
-            if refused > 0 {
+            if rejected > 0 {
                 return Err(Error::Invalid(format!(
-                    "requests from the last 6 hours would have been rejected (distinct kinds: {refused}); see \
+                    "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); see \
                      /v3/console/rnacos/access/observed, or set force=true"
                 )));
             }
@@ -121,7 +121,7 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn tokens(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_tokens(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.access.accounts.api_tokens())
 }
 

@@ -57,7 +57,7 @@ fn oidc_login(call: Call<'_>) -> Result<HandlerOutput> {
                 );
                 Ok(reply)
             }
-            Err(why) => redirect_reply(&login_page(CONSOLE_RELATIVE_PATH, why.code())),
+            Err(reason) => redirect_reply(&login_page_url(CONSOLE_RELATIVE_PATH, reason.code())),
         }
     }))
 }
@@ -73,7 +73,7 @@ fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
     let cookie = cookie::sso_state(call.services, call.request).map(str::to_owned);
     let given = |name: &str| call.params.get(name).map(str::to_owned);
     let [state, code, error, issuer] = ["state", "code", "error", "iss"].map(given);
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
+    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
     Ok(HandlerOutput::deferred(async move {
         let back = CallbackParams {
             cookie: cookie.as_deref(),
@@ -88,7 +88,7 @@ fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
                 cookie::set_session_cookie(&services, &welcome.token, welcome.ttl_s, reply.headers_mut());
                 reply
             }
-            Err(why) => redirect_reply(&login_page(console, why.code()))?,
+            Err(reason) => redirect_reply(&login_page_url(console, reason.code()))?,
         };
         cookie::set_sso_state_cookie(&services, "", 0, is_secure, reply.headers_mut());
         Ok(reply)
@@ -102,8 +102,8 @@ fn oidc_logout(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::deferred(async move {
         match services.access.sso_logout_url().await {
             Ok(Some(url)) => redirect_reply(&url),
-            Ok(None) => redirect_reply(&login_page(CONSOLE_RELATIVE_PATH, "stays")),
-            Err(why) => redirect_reply(&login_page(CONSOLE_RELATIVE_PATH, why.code())),
+            Ok(None) => redirect_reply(&login_page_url(CONSOLE_RELATIVE_PATH, "stays")),
+            Err(reason) => redirect_reply(&login_page_url(CONSOLE_RELATIVE_PATH, reason.code())),
         }
     }))
 }
@@ -115,7 +115,7 @@ fn callback_url<'c>(call: &Call<'c>) -> Result<&'c str> {
 }
 
 /// The URL of the login page, with a code for the outcome.
-fn login_page(console: &str, code: &str) -> String {
+fn login_page_url(console: &str, code: &str) -> String {
     format!("{console}#/?login={code}")
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page};
+use crate::http::pages::{PageJson, parse_page};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::access::accounts::AccessFilter;
 use domain::access::Account;
@@ -11,7 +11,7 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/access/users"           Users Nothing V3 users;
+    Get    "/v3/console/rnacos/access/users"           Users Nothing V3 list_users;
     Post   "/v3/console/rnacos/access/administrators"  Users Leader  V3 grant_admin_role;
     Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 set_user_locked;
     Get    "/v3/console/rnacos/access/users/strangers" Users Nothing V3 conflicting_accounts;
@@ -19,21 +19,21 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// A page of users, each with login source, roles and last login. `username` filters by substring.
-fn users(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = page(&call.params, None)?;
+fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
+    let page = parse_page(&call.params, None)?;
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let wanted = AccessFilter {
             user: &user,
-            parts: true,
+            is_substring: true,
             ignores_case: true,
             ..AccessFilter::default()
         };
         Ok(PageJson::from(
             services
                 .access
-                .cluster_wide(&services.cluster.others)
+                .cluster_wide(&services.cluster.peers)
                 .listed_users(&wanted, page)
                 .await,
         ))
@@ -73,7 +73,7 @@ fn conflicting_accounts(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move {
         Ok(services
             .access
-            .cluster_wide(&services.cluster.others)
+            .cluster_wide(&services.cluster.peers)
             .cluster_unlinked_accounts()
             .await)
     })

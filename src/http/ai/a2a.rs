@@ -2,10 +2,10 @@
 
 use super::request::twins;
 use super::request::{
-    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::{self, AgentRelease};
 use domain::model::NamespaceId;
@@ -18,13 +18,13 @@ pub(super) static ROWS: &[Route] = twins! {
     Put    "/a2a"              update;
     Delete "/a2a"              delete;
     Get    "/a2a/list"         list;
-    Get    "/a2a/version/list" versions;
+    Get    "/a2a/version/list" list_versions;
 };
 
 /// Namespace and name of the agent in the request.
 fn requested_agent(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     Ok((
-        namespace(call)?,
+        requested_namespace(call)?,
         required_param(&call.params, "agentName")?.to_owned(),
     ))
 }
@@ -37,9 +37,9 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
+    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
     let (pattern, visible) = (
-        pattern(&call.params, "agentName")?,
+        name_pattern(&call.params, "agentName")?,
         visibility_filter(&call, &namespace)?,
     );
     call.reply_with_list(move |services, list| {
@@ -48,7 +48,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn versions(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_agent(&call)?;
     call.reply(
         call.services
@@ -60,7 +60,7 @@ fn versions(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn parse_agent_card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
     let card = ai::parse_json_object("agentCard", required_param(&call.params, "agentCard")?)?;
-    let namespace = namespace(call)?;
+    let namespace = requested_namespace(call)?;
     Ok(AgentRelease {
         namespace,
         card,

@@ -7,7 +7,7 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, HeaderValue};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
 
-use super::request::{OK, namespace, non_blank_param, required_param};
+use super::request::{OK, requested_namespace, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
@@ -21,8 +21,8 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/client/ai/capabilities"            Checked Nothing V3 capabilities;
-    Get    "/v3/client/ai/prompt"                  Checked Log     V3 prompt;
-    Get    "/v3/client/ai/skills"                  Shown   Log     V3 skill;
+    Get    "/v3/client/ai/prompt"                  Checked Log     V3 get_prompt;
+    Get    "/v3/client/ai/skills"                  Shown   Log     V3 download_skill;
     Post   "/v3/client/ai/mcp/endpoints"           Checked Log     V3 register_endpoint;
     Delete "/v3/client/ai/mcp/endpoints"           Checked Log     V3 deregister_endpoint;
     Put    "/v3/client/ai/mcp/endpoints/heartbeat" Checked Log     V3 heartbeat;
@@ -53,10 +53,10 @@ fn requested_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
         .resolve_version(key, version, label, &call.caller())
 }
 
-fn prompt(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_prompt(call: Call<'_>) -> Result<HandlerOutput> {
     let key = resource_key(
         Kind::Prompt,
-        &namespace(&call)?,
+        &requested_namespace(&call)?,
         required_param(&call.params, "promptKey")?,
     )?;
     let selected = requested_version(&call, &key)?;
@@ -70,33 +70,33 @@ fn prompt(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(move |services| services.ai.resources.prompt_json(&key, &selected))
 }
 
-fn skill(call: Call<'_>) -> Result<HandlerOutput> {
+fn download_skill(call: Call<'_>) -> Result<HandlerOutput> {
     let key = resource_key(
         Kind::Skill,
-        &namespace(&call)?,
+        &requested_namespace(&call)?,
         required_param(&call.params, "name")?,
     )?;
     let selected = requested_version(&call, &key)?;
     if non_blank_param(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
         let mut reply = reply::reply(StatusCode::NOT_MODIFIED, None, "");
-        *reply.headers_mut() = headers(&key, &selected);
+        *reply.headers_mut() = zip_headers(&key, &selected);
         reply.headers_mut().remove(CONTENT_TYPE);
         reply.headers_mut().remove(CONTENT_DISPOSITION);
         return Ok(HandlerOutput::Ready(reply));
     }
-    let answer = HandlerOutput::blocking(call.services, move |services| {
+    let response = HandlerOutput::blocking(call.services, move |services| {
         zip_reply(services, &key, &selected)
     });
-    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, response)
 }
 
 /// The zip file of a skill, exactly as it was packed.
 pub(super) fn zip_reply(services: &Services, key: &Key, stored: &StoredVersion) -> Result<Reply> {
     let packed = services.ai.resources.content(key, &stored.version)?;
-    Ok(reply::with_headers(headers(key, stored), packed))
+    Ok(reply::with_headers(zip_headers(key, stored), packed))
 }
 
-fn headers(key: &Key, stored: &StoredVersion) -> HeaderMap {
+fn zip_headers(key: &Key, stored: &StoredVersion) -> HeaderMap {
     let md5 = stored.md5.hex();
     let texts = [
         (CONTENT_TYPE, "application/zip".to_owned()),
@@ -135,7 +135,7 @@ fn heartbeat_timing() -> Value {
 }
 
 fn parse_registration(call: &Call<'_>) -> Result<McpEndpointRegistration> {
-    let (namespace, server) = (namespace(call)?, required_param(&call.params, "mcpName")?);
+    let (namespace, server) = (requested_namespace(call)?, required_param(&call.params, "mcpName")?);
     let port = required_param(&call.params, "port")?;
     Ok(McpEndpointRegistration {
         namespace,
@@ -145,7 +145,7 @@ fn parse_registration(call: &Call<'_>) -> Result<McpEndpointRegistration> {
             .trim()
             .parse()
             .map_err(|_| Error::Invalid(format!("invalid port {port}: expected a number from 0 to 65535")))?,
-        program: client_id(call)?,
+        client_id: client_id(call)?,
     })
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::request::twins;
-use super::request::{self, OK, namespace, non_blank_param, required_param};
+use super::request::{self, OK, requested_namespace, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route};
 use crate::service::ai::skills::resource_key;
@@ -20,7 +20,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Post   "/prompt/submit"        submit;
     Post   "/prompt/publish"       publish;
     Post   "/prompt/force-publish" force_publish;
-    Post   "/prompt/redraft"       redraft;
+    Post   "/prompt/redraft"       revert_to_draft;
     Post   "/prompt/online"        bring_online;
     Post   "/prompt/offline"       take_offline;
     Put    "/prompt/labels"        set_labels;
@@ -31,7 +31,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Post   "/skills/submit"        submit;
     Post   "/skills/publish"       publish;
     Post   "/skills/force-publish" force_publish;
-    Post   "/skills/redraft"       redraft;
+    Post   "/skills/redraft"       revert_to_draft;
     Post   "/skills/online"        bring_online;
     Post   "/skills/offline"       take_offline;
     Put    "/skills/labels"        set_labels;
@@ -51,11 +51,11 @@ pub(super) fn requested_resource_key(call: &Call<'_>) -> Result<Key> {
     } else {
         (Kind::Skill, "skillName")
     };
-    resource_key(kind, &namespace(call)?, required_param(&call.params, parameter)?)
+    resource_key(kind, &requested_namespace(call)?, required_param(&call.params, parameter)?)
 }
 
 /// Parses a scope: true for `PUBLIC`, false for `PRIVATE`.
-pub(super) fn is_public(scope: &str) -> Result<bool> {
+pub(super) fn is_public_scope(scope: &str) -> Result<bool> {
     match scope.trim().to_ascii_uppercase().as_str() {
         "PUBLIC" => Ok(true),
         "PRIVATE" => Ok(false),
@@ -80,7 +80,7 @@ pub(super) fn update_resource(
     })
 }
 
-fn version(call: &Call<'_>) -> Result<String> {
+fn version_param(call: &Call<'_>) -> Result<String> {
     required_param(&call.params, "version").map(|version| version.trim().to_owned())
 }
 
@@ -144,7 +144,7 @@ fn transition_version(
     call: &Call<'_>,
     turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), AiResourceError>,
 ) -> Result<HandlerOutput> {
-    let version = version(call)?;
+    let version = version_param(call)?;
     update_resource(call, move |resource| {
         turn(resource, &version, clock::wall_ms()).map(|()| VersionContentChanges::new())
     })
@@ -159,8 +159,8 @@ fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
-fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, version) = (requested_resource_key(&call)?, version(&call)?);
+fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, version) = (requested_resource_key(&call)?, version_param(&call)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
     Err(Error::Invalid(format!(
@@ -219,7 +219,7 @@ fn set_tags(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
-    let is_public = is_public(required_param(&call.params, "scope")?)?;
+    let is_public = is_public_scope(required_param(&call.params, "scope")?)?;
     update_resource(&call, move |resource| {
         resource.is_public = is_public;
         Ok(VersionContentChanges::new())

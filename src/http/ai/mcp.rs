@@ -4,13 +4,13 @@ use serde_json::Value;
 
 use super::request::twins;
 use super::request::{
-    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::ai::{self, McpClientKind, McpRelease, McpReleaseMode};
-use domain::ai::mcp::{self, Summary};
+use domain::ai::mcp::{self, McpServerSummary};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -35,7 +35,7 @@ pub(super) static CLIENT_ROWS: &[Route] = rows! {
 
 /// Namespace and name of the server in the request. A server can also be identified by its ID.
 pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
-    let namespace = namespace(call)?;
+    let namespace = requested_namespace(call)?;
     let name = match (
         non_blank_param(&call.params, "mcpName"),
         non_blank_param(&call.params, "mcpId"),
@@ -74,9 +74,9 @@ fn get_for_audience(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerO
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
+    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
     let (pattern, visible) = (
-        pattern(&call.params, "mcpName")?,
+        name_pattern(&call.params, "mcpName")?,
         visibility_filter(&call, &namespace)?,
     );
     call.reply_with_list(move |services, list| {
@@ -95,7 +95,7 @@ pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     let raw =
         |name| non_blank_param(params, name).map_or(Ok(None), |json| ai::parse_raw_json_object(name, json));
     Ok(McpRelease {
-        namespace: namespace(call)?,
+        namespace: requested_namespace(call)?,
         server,
         tools: raw("toolSpecification")?,
         resources: raw("resourceSpecification")?,
@@ -115,7 +115,7 @@ fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
 }
 
 /// Releases a version and responds with the ID of the server.
-fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
+fn release_version(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
     apply_change(call, |services, caller| async move {
         let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;
         Ok((stored.remove("id"), released))
@@ -123,7 +123,7 @@ fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerO
 }
 
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    put(
+    release_version(
         &call,
         require_endpoint(parse_specification(&call)?)?,
         McpReleaseMode::Server,
@@ -132,10 +132,10 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let how = match call.params.flag("createDraft")? {
-        Some(true) => McpReleaseMode::Draft { is_there: false },
+        Some(true) => McpReleaseMode::Draft { must_exist: false },
         _ => McpReleaseMode::Version,
     };
-    put(&call, parse_specification(&call)?, how)
+    release_version(&call, parse_specification(&call)?, how)
 }
 
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
@@ -153,7 +153,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(&call)?;
     let version = non_blank_param(&call.params, "version").map(str::to_owned);
-    let chosen = move |summary: &Summary| match &version {
+    let chosen = move |summary: &McpServerSummary| match &version {
         Some(version) => Ok(vec![version.clone()]),
         None => Ok(summary
             .version_states()
@@ -177,7 +177,7 @@ fn set_status(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
-    let is_public = super::lifecycle::is_public(required_param(&call.params, "scope")?)?;
+    let is_public = super::lifecycle::is_public_scope(required_param(&call.params, "scope")?)?;
     set_shared_field(&call, "scope", move |_| {
         Ok(if is_public { "PUBLIC" } else { "PRIVATE" }.into())
     })
@@ -187,11 +187,11 @@ fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) fn set_shared_field(
     call: &Call<'_>,
     field: &'static str,
-    value: impl Fn(&Summary) -> Result<Value> + Send + Sync + 'static,
+    value: impl Fn(&McpServerSummary) -> Result<Value> + Send + Sync + 'static,
 ) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(call)?;
     apply_change(call, |services, caller| async move {
-        let set = |summary: &mut Summary, _: &str| {
+        let set = |summary: &mut McpServerSummary, _: &str| {
             let value = value(summary)?;
             summary.0.insert(field.to_owned(), value);
             Ok(OK)

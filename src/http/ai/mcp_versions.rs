@@ -9,32 +9,32 @@ use super::mcp::{parse_specification, requested_server, set_shared_field};
 use super::request::twins;
 use super::request::{apply_change, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::ServerJson;
 use crate::service::ai::{McpClientKind, McpRelease, McpReleaseMode};
-use domain::ai::mcp::{Summary, VersionTransition, specification_version};
+use domain::ai::mcp::{McpServerSummary, VersionTransition, specification_version};
 use domain::ai::resource::State;
 use domain::ai::string_field;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = twins! {
-    Get    "/mcp/versions"      versions;
+    Get    "/mcp/versions"      list_versions;
     Post   "/mcp/draft"         create_draft;
-    Put    "/mcp/draft"         change_draft;
+    Put    "/mcp/draft"         update_draft;
     Delete "/mcp/draft"         delete_draft;
     Post   "/mcp/submit"        submit;
     Post   "/mcp/publish"       publish;
     Post   "/mcp/force-publish" force_publish;
-    Post   "/mcp/redraft"       redraft;
+    Post   "/mcp/redraft"       revert_to_draft;
     Post   "/mcp/online"        publish;
     Post   "/mcp/offline"       take_offline;
     Put    "/mcp/labels"        set_labels;
 };
 
 /// A version in list format.
-fn version_json(summary: &Summary, version: &str, state: State) -> Value {
+fn version_json(summary: &McpServerSummary, version: &str, state: State) -> Value {
     let detail = summary.version(version).unwrap_or_default();
     let since = summary.hidden_since(version).map(Value::from);
     let since = since.or_else(|| detail.get("release_date").cloned());
@@ -48,8 +48,8 @@ fn version_json(summary: &Summary, version: &str, state: State) -> Value {
     })
 }
 
-fn versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let ((namespace, name), page) = (requested_server(&call)?, page_v3(&call.params)?);
+fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
+    let ((namespace, name), page) = (requested_server(&call)?, parse_page_v3(&call.params)?);
     let summary =
         call.services
             .ai
@@ -87,12 +87,12 @@ fn parse_draft(call: &Call<'_>) -> Result<McpRelease> {
     Ok(release)
 }
 
-fn put_draft(call: &Call<'_>, is_there: bool) -> Result<HandlerOutput> {
+fn put_draft(call: &Call<'_>, must_exist: bool) -> Result<HandlerOutput> {
     let new = parse_draft(call)?;
     apply_change(call, |services, caller| async move {
         let servers = &services.ai.mcp;
         let (stored, released) = servers
-            .release(&new, McpReleaseMode::Draft { is_there }, &caller)
+            .release(&new, McpReleaseMode::Draft { must_exist }, &caller)
             .await?;
         let (name, version) = (
             string_field(&stored, "name").unwrap_or_default(),
@@ -104,7 +104,7 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<HandlerOutput> {
             .and_then(ServerJson::render)
             .ok();
         let found = found
-            .filter(|_| caller.routing.is_immediate())
+            .filter(|_| caller.release_options.is_immediate())
             .unwrap_or_else(|| json!(stored).to_string());
         let found = RawValue::from_string(found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok((found, released))
@@ -115,14 +115,14 @@ fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     put_draft(&call, false)
 }
 
-fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_draft(call: Call<'_>) -> Result<HandlerOutput> {
     put_draft(&call, true)
 }
 
 fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(&call)?;
     apply_change(&call, |services, caller| async move {
-        let draft = |summary: &Summary| match summary.draft() {
+        let draft = |summary: &McpServerSummary| match summary.draft() {
             Some(draft) => Ok(vec![draft.to_owned()]),
             None => Err(Error::NotFound(format!("MCP server {name} has no draft"))),
         };
@@ -186,7 +186,7 @@ fn take_offline(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
-fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
+fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let ((_, name), version) = (requested_server(&call)?, required_param(&call.params, "version")?);
     Err(Error::Invalid(format!(
         "version {version} of MCP server {name} is not under review: this server does not support reviews"

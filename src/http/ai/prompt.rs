@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use super::lifecycle::{self, requested_resource_key};
 use super::request::twins;
 use super::request::{
-    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::reply;
 use crate::http::routes::{Call, Route};
 use crate::service::Services;
@@ -24,18 +24,18 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = twins! {
     Post "/prompt"                  create_and_publish;
     Get  "/prompt/list"             list;
-    Get  "/prompt/versions"         versions;
+    Get  "/prompt/versions"         list_versions;
     Get  "/prompt/governance"       get_governance_details;
     Get  "/prompt/metadata"         get_governance_details;
-    Get  "/prompt/detail"           version;
-    Get  "/prompt/version"          version;
+    Get  "/prompt/detail"           get_version;
+    Get  "/prompt/version"          get_version;
     Get  "/prompt/version/download" download;
     Post "/prompt/draft"            create_draft;
-    Put  "/prompt/draft"            change_draft;
+    Put  "/prompt/draft"            update_draft;
     Put  "/prompt/description"      set_description;
 };
 
-fn summary(name: &str, resource: &Resource) -> Value {
+fn summary_json(name: &str, resource: &Resource) -> Value {
     let tags = resource.tags.join(",");
     let newest = resource.versions.iter().map(|stored| stored.modified_ms).max();
     json!({
@@ -74,9 +74,9 @@ pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion)
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
+    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
     let (pattern, visible) = (
-        pattern(&call.params, "promptKey")?,
+        name_pattern(&call.params, "promptKey")?,
         visibility_filter(&call, &namespace)?,
     );
     let tag = non_blank_param(&call.params, "bizTags").map(str::to_owned);
@@ -91,14 +91,14 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
                 && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.paginate(found);
-        list.reply(PageJson::lazy(&found, |(name, resource)| summary(name, resource)))
+        list.reply(PageJson::with_lazy_items(&found, |(name, resource)| summary_json(name, resource)))
     })
 }
 
 fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
-    let mut shown = summary(&key.name, &resource);
+    let mut shown = summary_json(&key.name, &resource);
     let versions: Vec<_> = resource.versions.iter().rev().collect();
     shown["versions"] = versions
         .iter()
@@ -111,8 +111,8 @@ fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(shown)
 }
 
-fn versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, page) = (requested_resource_key(&call)?, page_v3(&call.params)?);
+fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, page) = (requested_resource_key(&call)?, parse_page_v3(&call.params)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
@@ -133,7 +133,7 @@ pub(super) fn version_in_any_state(call: &Call<'_>, key: &Key) -> Result<StoredV
         .ok_or_else(|| Error::NotFound(format!("{} {} has no such version", key.kind.as_str(), key.name)))
 }
 
-fn version(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let stored = version_in_any_state(&call, &key)?;
     call.reply_blocking(move |services| {
@@ -155,7 +155,7 @@ fn download(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::blocking(
         call.services,
         move |services: &Services| {
-            let prompt = services.ai.resources.prompt(&key, &stored.version)?;
+            let prompt = services.ai.resources.read_prompt(&key, &stored.version)?;
             let mut reply = reply::text(prompt.template);
             let headers = reply.headers_mut();
             headers.insert(
@@ -179,7 +179,7 @@ fn download(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Parses a new version of a prompt or skill from the request. `version` is the name of the parameter with its number.
-pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
+pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
     let params = &call.params;
     Ok(NewVersion {
         version: non_blank_param(params, version).map(|version| version.trim().to_owned()),
@@ -215,12 +215,12 @@ pub(super) fn add_version(
             Some(body) => body,
             None => resources.base_version_content(&key, &based_on, &caller).await?,
         };
-        let (made, released) = resources.add_version(&key, &body, &new, &caller).await?;
+        let (created, released) = resources.add_version(&key, &body, &new, &caller).await?;
         Ok((
             if new.publishes {
-                published_version_json(&made)
+                published_version_json(&created)
             } else {
-                json!(made.0.version)
+                json!(created.0.version)
             },
             released,
         ))
@@ -251,7 +251,7 @@ fn parse_prompt_body(call: &Call<'_>) -> Result<VersionContent> {
 fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     required_param(&call.params, "version")?;
-    let (body, mut new) = (parse_prompt_body(&call)?, new_version(&call, "version")?);
+    let (body, mut new) = (parse_prompt_body(&call)?, parse_new_version(&call, "version")?);
     new.publishes = true;
     apply_change(&call, |services, caller| async move {
         Ok((
@@ -271,10 +271,10 @@ fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let has_body = non_blank_param(&call.params, "template").is_some()
         || non_blank_param(&call.params, "basedOnVersion").is_none();
     let body = has_body.then(|| parse_prompt_body(&call)).transpose()?;
-    add_version(&call, key, body, new_version(&call, "targetVersion")?)
+    add_version(&call, key, body, parse_new_version(&call, "targetVersion")?)
 }
 
-fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, body) = (requested_resource_key(&call)?, parse_prompt_body(&call)?);
     let message = call.params.get("commitMsg").unwrap_or_default().to_owned();
     apply_change(&call, |services, caller| async move {

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
-use super::request::{namespace, non_blank_param};
+use super::request::{requested_namespace, non_blank_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
@@ -29,13 +29,13 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v0/servers"                                                   Shown Log Plain servers;
-    Get "/v0/servers/{key}/versions"                                    Shown Log Plain versions;
-    Get "/v0/servers/{key}/versions/{key}"                              Shown Log Plain version;
-    Get "/v0.1/servers"                                                 Shown Log Plain servers;
-    Get "/v0.1/servers/{key}/versions"                                  Shown Log Plain versions;
-    Get "/v0.1/servers/{key}/versions/{key}"                            Shown Log Plain version;
-    Get "/registry/{key}/.well-known/agent-skills/index.json"           Shown Log Plain skills;
+    Get "/v0/servers"                                                   Shown Log Plain list_servers;
+    Get "/v0/servers/{key}/versions"                                    Shown Log Plain list_versions;
+    Get "/v0/servers/{key}/versions/{key}"                              Shown Log Plain get_version;
+    Get "/v0.1/servers"                                                 Shown Log Plain list_servers;
+    Get "/v0.1/servers/{key}/versions"                                  Shown Log Plain list_versions;
+    Get "/v0.1/servers/{key}/versions/{key}"                            Shown Log Plain get_version;
+    Get "/registry/{key}/.well-known/agent-skills/index.json"           Shown Log Plain get_skill_index;
     Get "/registry/{key}/.well-known/agent-skills/{key}"                Shown Log Plain skill_archive;
     Get "/registry/{key}/.well-known/agent-skills/{key}/SKILL.md"       Shown Log Plain skill_markdown;
     Get "/registry/{key}/api/search"                                    Shown Log Plain search_skills;
@@ -63,7 +63,7 @@ impl AiRegistryView {
     }
 
     /// A version of a server in the format of the MCP Registry.
-    fn server(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<Value> {
+    fn server_json(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<Value> {
         let servers = &self.services.ai.mcp;
         let found = servers
             .server_json(namespace, name, version, McpClientKind::Registry, &self.caller)?
@@ -93,12 +93,12 @@ fn reply_on_blocking_thread(
     read: impl FnOnce(&AiRegistryView) -> Result<Reply> + Send + 'static,
 ) -> Result<HandlerOutput> {
     let reader = AiRegistryView::from_request(call);
-    let answer = HandlerOutput::blocking(call.services, move |_| Ok(with_cors_header(read(&reader)?)));
-    call.run_with_read_permit(bytes, answer)
+    let response = HandlerOutput::blocking(call.services, move |_| Ok(with_cors_header(read(&reader)?)));
+    call.run_with_read_permit(bytes, response)
 }
 
 /// The page size that the client requests.
-fn limit(call: &Call<'_>) -> Result<usize> {
+fn parse_page_limit(call: &Call<'_>) -> Result<usize> {
     let Some(text) = non_blank_param(&call.params, "limit") else {
         return Ok(DEFAULT_PAGE_SIZE);
     };
@@ -186,9 +186,9 @@ impl ServerListFilter {
 }
 
 /// Lists one version of each MCP server, sorted by name.
-fn servers(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = namespace(&call)?;
-    let (cursor, limit) = (Cursor::from_request(&call)?, limit(&call)?);
+fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
+    let namespace = requested_namespace(&call)?;
+    let (cursor, limit) = (Cursor::from_request(&call)?, parse_page_limit(&call)?);
     let (wanted, pattern) = (
         ServerListFilter::from_request(&call, &cursor)?,
         Pattern::contains(""),
@@ -211,14 +211,14 @@ fn servers(call: Call<'_>) -> Result<HandlerOutput> {
                     .services
                     .ai
                     .mcp
-                    .is_in_registry(&namespace, server, &reader.caller)
+                    .is_listed_in_mcp_registry(&namespace, server, &reader.caller)
         });
         let (mut shown, mut last) = (Vec::new(), None);
         for server in rest.by_ref().take(limit) {
             let name = string_field(server, "name").unwrap_or_default();
             // Skip a server that was deleted concurrently or is unreadable after an edit, so that the others are still
             // listed.
-            shown.extend(reader.server(&namespace, name, wanted.version.as_deref()).ok());
+            shown.extend(reader.server_json(&namespace, name, wanted.version.as_deref()).ok());
             last = Some(name);
         }
         let next = last.filter(|_| rest.next().is_some());
@@ -233,8 +233,8 @@ fn servers(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = (namespace(&call)?, call.request.segment(1)?);
+fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
+    let (namespace, name) = (requested_namespace(&call)?, call.request.segment_from_end(1)?);
     let reader = AiRegistryView::from_request(&call);
     let summary = call
         .services
@@ -242,7 +242,7 @@ fn versions(call: Call<'_>) -> Result<HandlerOutput> {
         .mcp
         .summary(&namespace, &name, McpClientKind::Registry, &reader.caller)?;
     let versions = summary.versions();
-    let versions = versions.map(|version| reader.server(&namespace, &name, Some(version)));
+    let versions = versions.map(|version| reader.server_json(&namespace, &name, Some(version)));
     // Skip unreadable versions, so that the others are still listed.
     let (read, failed): (Vec<_>, Vec<_>) = versions.partition(Result::is_ok);
     let versions = if read.is_empty() { failed } else { read };
@@ -250,14 +250,14 @@ fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     json_reply(&json!({"servers": versions, "metadata": {"count": versions.len()}}))
 }
 
-fn version(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name, version) = (
-        namespace(&call)?,
-        call.request.segment(2)?,
-        call.request.segment(0)?,
+        requested_namespace(&call)?,
+        call.request.segment_from_end(2)?,
+        call.request.segment_from_end(0)?,
     );
     let version = (version != "latest").then_some(version.as_str());
-    json_reply(&AiRegistryView::from_request(&call).server(&namespace, &name, version)?)
+    json_reply(&AiRegistryView::from_request(&call).server_json(&namespace, &name, version)?)
 }
 
 /// A server as the MCP Registry describes it.
@@ -284,7 +284,7 @@ fn registry_json(server: &Object) -> Value {
         let name = shown.get("name").cloned().unwrap_or_default();
         shown.insert("description".to_owned(), name);
     }
-    let remotes = remotes(server);
+    let remotes = remote_endpoints(server);
     if !remotes.is_empty() {
         shown.insert("remotes".to_owned(), remotes.into());
     }
@@ -303,7 +303,7 @@ fn registry_json(server: &Object) -> Value {
 
 /// Addresses at which clients reach the MCP server: those in its `server.json`, those of a gateway, or else its own
 /// endpoints.
-fn remotes(server: &Object) -> Vec<Value> {
+fn remote_endpoints(server: &Object) -> Vec<Value> {
     if let named @ [_, ..] = array_field(server, "remotes") {
         return named.to_vec();
     }
@@ -346,7 +346,7 @@ fn remotes(server: &Object) -> Vec<Value> {
 
 impl AiRegistryView {
     /// The skills that the client can install.
-    fn skills(
+    fn installable_skills(
         &self,
         namespace: &NamespaceId,
     ) -> impl Iterator<Item = (Box<str>, Arc<Resource>, StoredVersion)> {
@@ -369,11 +369,11 @@ impl AiRegistryView {
 }
 
 /// The index of the skills that clients can install.
-fn skills(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = ai::parse_namespace(Some(&call.request.segment(3)?))?;
+fn get_skill_index(call: Call<'_>) -> Result<HandlerOutput> {
+    let namespace = ai::parse_namespace(Some(&call.request.segment_from_end(3)?))?;
     reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
         let mut shown = Vec::new();
-        for (name, resource, latest) in reader.skills(&namespace) {
+        for (name, resource, latest) in reader.installable_skills(&namespace) {
             let key = resource_key(Kind::Skill, &namespace, &name);
             let digest = match key.and_then(|key| reader.services.ai.resources.skill_digest(&key, &latest)) {
                 Ok(digest) => digest,
@@ -401,11 +401,11 @@ fn skills(call: Call<'_>) -> Result<HandlerOutput> {
 /// Skills that have every word of `q` in their name, description or tags. With `SKILLS_API_URL` set to
 /// `http://HOST/registry/NAMESPACE`, `npx skills find` calls this route and installs from the `source` in the response.
 fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = ai::parse_namespace(Some(&call.request.segment(2)?))?;
+    let namespace = ai::parse_namespace(Some(&call.request.segment_from_end(2)?))?;
     let words = non_blank_param(&call.params, "q")
         .unwrap_or_default()
         .to_lowercase();
-    let limit = limit(&call)?;
+    let limit = parse_page_limit(&call)?;
     let header = |name| call.request.header(name).map(str::to_owned);
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
     // A proxy may forward only paths that start with `/nacos`.
@@ -427,7 +427,7 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
             let text = text.to_lowercase();
             words.split_whitespace().all(|word| text.contains(word))
         };
-        let found = reader.skills(&namespace).filter(has_words).take(limit);
+        let found = reader.installable_skills(&namespace).filter(has_words).take(limit);
         let found = found.map(|(name, resource, _)| {
             json!({
                 "id": name,
@@ -438,13 +438,13 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
             })
         });
         let found: Vec<Value> = found.collect();
-        let answer = json!({"count": found.len(), "skills": found});
-        Ok(reply::json(JSON, &answer))
+        let response = json!({"count": found.len(), "skills": found});
+        Ok(reply::json(JSON, &response))
     })
 }
 
 /// The files of the latest version of a skill.
-fn files(reader: &AiRegistryView, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
+fn latest_skill_files(reader: &AiRegistryView, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
     let missing = || Error::NotFound(format!("skill {name} not found"));
     let key = resource_key(Kind::Skill, namespace, name).map_err(|_| missing())?;
     let resources = &reader.services.ai.resources;
@@ -457,13 +457,13 @@ fn files(reader: &AiRegistryView, namespace: &NamespaceId, name: &str) -> Result
 /// `NAME.zip`, with `SKILL.md` at its root.
 fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file) = (
-        ai::parse_namespace(Some(&call.request.segment(3)?))?,
-        call.request.segment(0)?,
+        ai::parse_namespace(Some(&call.request.segment_from_end(3)?))?,
+        call.request.segment_from_end(0)?,
     );
     let name = file.strip_suffix(".zip").map(str::to_owned);
     let name = name.ok_or_else(|| Error::NotFound(format!("file {file} not found")))?;
     reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
-        let packed = skill::pack_files(&files(reader, &namespace, &name)?, "");
+        let packed = skill::pack_files(&latest_skill_files(reader, &namespace, &name)?, "");
         let packed = packed.map_err(|error| Error::Internal(error.to_string()))?;
         let mut reply = reply::json(JSON, &());
         *reply.body_mut() = reply::text(packed).into_body();
@@ -475,11 +475,11 @@ fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn skill_markdown(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = (
-        ai::parse_namespace(Some(&call.request.segment(4)?))?,
-        call.request.segment(1)?,
+        ai::parse_namespace(Some(&call.request.segment_from_end(4)?))?,
+        call.request.segment_from_end(1)?,
     );
     reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
-        let main = files(reader, &namespace, &name)?
+        let main = latest_skill_files(reader, &namespace, &name)?
             .remove(skill::SKILL_MD_FILE_NAME)
             .unwrap_or_default();
         let mut reply = reply::text(main.content);

@@ -20,10 +20,10 @@ use engine::error::{Error, Result};
 macro_rules! twins {
     (@$verb:ident $path:expr, $handler:path) => {
         $crate::http::routes::Route {
-            verb: $crate::http::routes::Verb::$verb,
+            method: $crate::http::routes::Verb::$verb,
             path: $path,
             access: $crate::http::routes::Access::Checked,
-            needs: match $crate::http::routes::Verb::$verb {
+            required_data: match $crate::http::routes::Verb::$verb {
                 $crate::http::routes::Verb::Get => $crate::http::routes::RequiredData::Log,
                 _ => $crate::http::routes::RequiredData::Leader,
             },
@@ -54,7 +54,7 @@ pub(super) fn required_param<'p>(params: &'p Params<'_>, name: &'static str) -> 
 }
 
 /// The namespace in a request.
-pub(super) fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
+pub(super) fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
     ai::parse_namespace(call.params.get("namespaceId"))
 }
 
@@ -65,7 +65,7 @@ pub(super) fn visibility_filter(call: &Call<'_>, namespace: &NamespaceId) -> Res
 
 /// The name pattern of a list request. Without `search`, the name must match exactly, unless it contains a `*`, as sent
 /// by `nacos-cli`.
-pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
+pub(super) fn name_pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
     let text = params.get(name).unwrap_or_default();
     match non_blank_param(params, "search") {
         None => Ok(Pattern::blur(text)),
@@ -94,17 +94,17 @@ where
     F: Future<Output = Result<(T, ReleaseResult)>> + Send + 'static,
 {
     let (caller, dialect) = (call.caller_with_release_options()?, call.route.dialect);
-    let is_plain = caller.routing.is_immediate() && !call.includes_release_id()?;
+    let is_plain = caller.release_options.is_immediate() && !call.includes_release_id()?;
     let changed = Box::pin(change(Arc::clone(call.services), caller));
     Ok(HandlerOutput::deferred(async move {
         let (result, released) = changed.await?;
         if !is_plain {
             return Ok(dialect.reply(ResultWithRelease { released, result }));
         }
-        let mut answer = dialect.reply(result);
+        let mut response = dialect.reply(result);
         if !released.warnings.is_empty() {
-            reply::add_warning_header(answer.headers_mut(), &released.warnings.join("; "));
+            reply::add_warning_header(response.headers_mut(), &released.warnings.join("; "));
         }
-        Ok(answer)
+        Ok(response)
     }))
 }

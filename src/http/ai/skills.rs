@@ -6,14 +6,14 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::client;
-use super::lifecycle::{is_public, requested_resource_key};
+use super::lifecycle::{is_public_scope, requested_resource_key};
 use super::prompt::{self, add_version, published_version_json, version_in_any_state, version_json};
 use super::request::twins;
 use super::request::{
-    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai;
 use crate::service::ai::skills::{NewVersion, VersionContent, resource_key};
@@ -29,15 +29,15 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = twins! {
     Get  "/skills"                  get;
     Get  "/skills/list"             list;
-    Get  "/skills/version"          version;
+    Get  "/skills/version"          get_version;
     Get  "/skills/version/download" download;
     Post "/skills/upload"           upload;
     Post "/skills/upload/batch"     upload_all;
     Post "/skills/draft"            create_draft;
-    Put  "/skills/draft"            change_draft;
+    Put  "/skills/draft"            update_draft;
 };
 
-fn summary(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
+fn summary_json(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
     let newest = resource.versions.iter().map(|stored| stored.modified_ms).max();
     json!({
         "namespaceId": namespace.as_public_str(),
@@ -58,14 +58,14 @@ fn summary(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
+    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
     let (pattern, visible) = (
-        pattern(&call.params, "skillName")?,
+        name_pattern(&call.params, "skillName")?,
         visibility_filter(&call, &namespace)?,
     );
     let text = |name| non_blank_param(&call.params, name).map(str::to_owned);
     let (owner, tag) = (text("owner"), text("bizTag"));
-    let scope = text("scope").map(|scope| is_public(&scope)).transpose()?;
+    let scope = text("scope").map(|scope| is_public_scope(&scope)).transpose()?;
     call.reply_with_list(move |services, list| {
         let mut found = services.ai.resources.list(Kind::Skill, &namespace);
         found.retain(|(name, resource)| {
@@ -78,8 +78,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
                 && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.paginate(found);
-        list.reply(PageJson::lazy(&found, |(name, resource)| {
-            summary(&namespace, name, resource)
+        list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
+            summary_json(&namespace, name, resource)
         }))
     })
 }
@@ -87,7 +87,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
-    let mut shown = summary(&key.namespace, &key.name, &resource);
+    let mut shown = summary_json(&key.namespace, &key.name, &resource);
     let versions = resource.versions.iter().rev();
     shown["versions"] = versions
         .map(|stored| version_json("name", &key.name, stored))
@@ -95,10 +95,10 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(shown)
 }
 
-fn version(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let stored = version_in_any_state(&call, &key)?;
-    let answer = call.reply_blocking(move |services| {
+    let response = call.reply_blocking(move |services| {
         let mut card = services
             .ai
             .resources
@@ -108,16 +108,16 @@ fn version(call: Call<'_>) -> Result<HandlerOutput> {
         card["version"] = (&*stored.version).into();
         Ok(card)
     });
-    call.run_with_read_permit(SKILL_RESERVATION_BYTES, answer?)
+    call.run_with_read_permit(SKILL_RESERVATION_BYTES, response?)
 }
 
 fn download(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let stored = version_in_any_state(&call, &key)?;
-    let answer = HandlerOutput::blocking(call.services, move |services| {
+    let response = HandlerOutput::blocking(call.services, move |services| {
         client::zip_reply(services, &key, &stored)
     });
-    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, response)
 }
 
 fn uploaded_file(call: &Call<'_>) -> Result<Bytes> {
@@ -128,16 +128,16 @@ fn uploaded_file(call: &Call<'_>) -> Result<Bytes> {
 fn new_version(call: &Call<'_>) -> Result<NewVersion> {
     Ok(NewVersion {
         is_public: non_blank_param(&call.params, "scope")
-            .map(is_public)
+            .map(is_public_scope)
             .transpose()?,
-        ..prompt::new_version(call, "targetVersion")?
+        ..prompt::parse_new_version(call, "targetVersion")?
     })
 }
 
 /// Creates a draft from a zip file with one skill, and responds with its name. As in Nacos, `targetVersion` applies
 /// only if the files specify no version. `version` always applies.
 fn upload(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, mut new) = (namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
+    let (namespace, file, mut new) = (requested_namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
     let version = non_blank_param(&call.params, "version").map(str::to_owned);
     apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
@@ -151,7 +151,7 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
             resource_key(Kind::Skill, &namespace, &skill.name)?,
             VersionContent::Skill(Arc::new(skill)),
         );
-        let (made, mut released) = resources.add_version(&key, &body, &new, &caller).await?;
+        let (created, mut released) = resources.add_version(&key, &body, &new, &caller).await?;
         if !outside.is_empty() {
             let sentence = format!(
                 "skipped files outside the skill directory: {}",
@@ -161,7 +161,7 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
         }
         Ok((
             if new.publishes {
-                published_version_json(&made)
+                published_version_json(&created)
             } else {
                 json!(key.name)
             },
@@ -172,7 +172,7 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
 fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, new) = (namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
+    let (namespace, file, new) = (requested_namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
     apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
         let (skills, failed) = Skill::all_from_files(resources.unpack_skill(file).await?);
@@ -218,12 +218,12 @@ fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     if non_blank_param(&call.params, "basedOnVersion").is_some() {
         return add_version(&call, requested_resource_key(&call)?, None, new);
     }
-    let (namespace, skill) = (namespace(&call)?, parse_skill_card(&call)?);
+    let (namespace, skill) = (requested_namespace(&call)?, parse_skill_card(&call)?);
     let key = resource_key(Kind::Skill, &namespace, &skill.name)?;
     add_version(&call, key, Some(VersionContent::Skill(Arc::new(skill))), new)
 }
 
-fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, body) = (
         requested_resource_key(&call)?,
         VersionContent::Skill(Arc::new(parse_skill_card(&call)?)),

@@ -22,7 +22,7 @@ pub(super) fn liveness(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Succeeds if this node should receive new clients.
 pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
-    match is_ready(&call) {
+    match check_readiness(&call) {
         Ok(()) => call.reply("ok"),
         Err(reason) => {
             let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -37,7 +37,7 @@ pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The check behind all `readiness` routes. The error is the reason, for operators.
-pub(super) fn is_ready(call: &Call<'_>) -> std::result::Result<(), String> {
+pub(super) fn check_readiness(call: &Call<'_>) -> std::result::Result<(), String> {
     let agent = call.request.headers.get(USER_AGENT);
     let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));
     call.services.check_probe(match call.params.get("probe") {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
 
-use crate::api_code::quoted;
+use crate::api_code::truncate_input;
 use crate::http::dialect::Dialect;
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
@@ -20,14 +20,14 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v2/core/loader/current"                  Operator      Nothing V1 list_local_clients;
     Get  "/v3/admin/core/loader/current"            Operator      Nothing V3 list_local_clients;
-    Get  "/v2/core/loader/cluster"                  Operator      Nothing V1 cluster;
-    Get  "/v3/admin/core/loader/cluster"            Operator      Nothing V3 cluster;
+    Get  "/v2/core/loader/cluster"                  Operator      Nothing V1 get_cluster_load;
+    Get  "/v3/admin/core/loader/cluster"            Operator      Nothing V3 get_cluster_load;
     Get  "/v2/core/loader/reloadCurrent"            OperatorWrite Nothing V1 reload_current;
     Post "/v3/admin/core/loader/reloadCurrent"      OperatorWrite Nothing V3 reload_current;
     Get  "/v2/core/loader/reloadClient"             OperatorWrite Nothing V1 reload_client;
     Post "/v3/admin/core/loader/reloadClient"       OperatorWrite Nothing V3 reload_client;
-    Get  "/v2/core/loader/smartReloadCluster"       OperatorWrite Nothing V1 balance;
-    Post "/v3/admin/core/loader/smartReloadCluster" OperatorWrite Nothing V3 balance;
+    Get  "/v2/core/loader/smartReloadCluster"       OperatorWrite Nothing V1 rebalance_clients;
+    Post "/v3/admin/core/loader/smartReloadCluster" OperatorWrite Nothing V3 rebalance_clients;
 };
 
 /// Default deviation from the average number of clients above which clients are moved.
@@ -43,7 +43,7 @@ fn success_reply(dialect: Dialect, text: &'static str) -> Reply {
 
 /// GET `/current`: all clients of this node by connection ID.
 fn list_local_clients(call: Call<'_>) -> Result<HandlerOutput> {
-    let mut clients = clients(call.services);
+    let mut clients = local_clients_json(call.services);
     if call.route.dialect == Dialect::V3 {
         for client in clients.values_mut() {
             // The maintainer client of Nacos expects all of these fields.
@@ -58,7 +58,7 @@ fn list_local_clients(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(clients)
 }
 
-fn clients(services: &Services) -> Map<String, Value> {
+fn local_clients_json(services: &Services) -> Map<String, Value> {
     let clients = services.clients.list().into_iter().map(|client| {
         let labels: BTreeMap<_, _> = client.labels.into_iter().collect();
         let shown = json!({
@@ -80,14 +80,14 @@ fn clients(services: &Services) -> Map<String, Value> {
 }
 
 /// GET `/cluster`: the number of clients of each node.
-fn cluster(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_cluster_load(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, is_v3) = (Arc::clone(call.services), call.route.dialect == Dialect::V3);
     call.reply_async(async move {
         let mut shown = cluster_load(
             &services.cluster.nodes().await,
             if is_v3 { node_load_json_v3 } else { node_load_json },
         );
-        let threshold = threshold(&shown);
+        let threshold = overload_threshold(&shown);
         let threshold = match is_v3 {
             true => format!("{threshold:?}").into(),
             false => threshold.into(),
@@ -142,7 +142,7 @@ fn cluster_load(nodes: &[Node], one: impl Fn(&Node, &Load) -> Value) -> Map<Stri
 }
 
 /// Client count above which a node is overloaded, using the default load factor.
-fn threshold(shown: &Map<String, Value>) -> f64 {
+fn overload_threshold(shown: &Map<String, Value>) -> f64 {
     let average = shown.get("avg").and_then(Value::as_f64).unwrap_or_default();
     average * (1.0 + DEFAULT_LOADER_FACTOR)
 }
@@ -153,10 +153,10 @@ fn reload_current(call: Call<'_>) -> Result<HandlerOutput> {
         name: "count",
         kind: "Integer",
     })?;
-    let count = form::number(count, "java.lang.Integer")?;
+    let count = form::parse_numeric_param(count, "java.lang.Integer")?;
     call.services
         .clients
-        .move_all_but(count, call.params.get("redirectAddress"))?;
+        .redirect_excess_clients(count, call.params.get("redirectAddress"))?;
     Ok(HandlerOutput::Ready(success_reply(call.route.dialect, "success")))
 }
 
@@ -167,7 +167,7 @@ fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
     match call
         .services
         .clients
-        .move_one(id, call.params.get("redirectAddress"))
+        .redirect_client(id, call.params.get("redirectAddress"))
     {
         Ok(()) | Err(Error::NotFound(_)) => {
             Ok(HandlerOutput::Ready(success_reply(call.route.dialect, "success")))
@@ -177,7 +177,7 @@ fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// `/smartReloadCluster`: moves clients from heavily loaded nodes to lightly loaded ones.
-fn balance(call: Call<'_>) -> Result<HandlerOutput> {
+fn rebalance_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     // The maintainer client of Nacos sends `loaderFactorStr`.
     let factor = call.params.first_present(&["loaderFactor", "loaderFactorStr"]);
@@ -199,7 +199,7 @@ fn invalid_factor_error(dialect: Dialect, text: &str) -> Error {
     match dialect {
         Dialect::V3 => Error::Invalid(format!(
             "Param 'loaderFactor' is illegal, it must be a number from 0 to 1: {}",
-            quoted(text)
+            truncate_input(text)
         )),
         _ => Error::Unreadable {
             kind: "float",

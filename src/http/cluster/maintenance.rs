@@ -20,8 +20,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Put    "/v3/admin/core/ops/log"           OperatorWrite Nothing V3       set_core_log_level;
     Put    "/v3/admin/cs/ops/log"             OperatorWrite Nothing V3       set_config_log_level;
     Put    "/v3/admin/ns/ops/log"             OperatorWrite Nothing V3       set_naming_log_level;
-    Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_v1;
-    Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload;
+    Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_cache_v1;
+    Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload_cache;
     Post   "/v1/core/ops/raft"                OperatorWrite Nothing V1Core   run_raft_command;
     Post   "/v2/core/ops/raft"                OperatorWrite Nothing V2Core   run_raft_command;
     Post   "/v3/admin/core/ops/raft"          OperatorWrite Nothing V3       run_raft_command;
@@ -30,20 +30,20 @@ pub(super) static ROWS: &[Route] = rows! {
     Put    "/v3/admin/core/cluster/lookup"    OperatorWrite Nothing V3       switch_member_lookup;
     Put    "/v2/core/cluster/node/list"       OperatorWrite Nothing V2       update_nodes;
     Put    "/v3/admin/core/cluster/node/list" OperatorWrite Nothing V3       update_nodes;
-    Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       leave;
-    Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       leave;
+    Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       reject_leave_request;
+    Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       reject_leave_request;
     Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       receive_node_report;
 };
 
 /// Sets a log level from `logName` and `logLevel`, given as parameters or in a JSON body.
-fn set_level(call: &Call<'_>) -> Result<(String, String)> {
+fn apply_log_level(call: &Call<'_>) -> Result<(String, String)> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct LevelJson {
+    struct LogLevelJson {
         log_name: Option<String>,
         log_level: Option<String>,
     }
-    let json: Option<LevelJson> = serde_json::from_slice(&call.request.body).ok();
+    let json: Option<LogLevelJson> = serde_json::from_slice(&call.request.body).ok();
     let (name, level) = json.map_or((None, None), |json| (json.log_name, json.log_level));
     let given = |name| call.params.get(name).map(str::to_owned);
     let name = given("logName")
@@ -57,7 +57,7 @@ fn set_level(call: &Call<'_>) -> Result<(String, String)> {
 }
 
 fn set_log_level_v1(call: Call<'_>) -> Result<HandlerOutput> {
-    set_level(&call)?;
+    apply_log_level(&call)?;
     // Nacos responds with the text `200`.
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
@@ -69,7 +69,7 @@ fn missing_parameter_error(what: &'static str) -> Error {
 
 fn set_core_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     let is_v3 = call.route.dialect == Dialect::V3;
-    set_level(&call).map_err(|error| match error {
+    apply_log_level(&call).map_err(|error| match error {
         Error::Missing { name: "logName", .. } if is_v3 => missing_parameter_error("Log name"),
         Error::Missing { name: "logLevel", .. } if is_v3 => missing_parameter_error("Log level"),
         error => error,
@@ -78,23 +78,23 @@ fn set_core_log_level(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn set_config_log_level(call: Call<'_>) -> Result<HandlerOutput> {
-    let (name, level) = set_level(&call)?;
+    let (name, level) = apply_log_level(&call)?;
     call.reply_success(format!(
         "Log level updated successfully! Module: {name}, Log Level: {level}"
     ))
 }
 
 fn set_naming_log_level(call: Call<'_>) -> Result<HandlerOutput> {
-    set_level(&call)?;
+    apply_log_level(&call)?;
     call.reply_success("ok")
 }
 
 /// Nacos reloads its cache from the database on this route. This server has a single store, so there is nothing to do.
-fn reload(call: Call<'_>) -> Result<HandlerOutput> {
+fn reload_cache(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_success("Local cache updated from store successfully!")
 }
 
-fn reload_v1(_call: Call<'_>) -> Result<HandlerOutput> {
+fn reload_cache_v1(_call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
 
@@ -104,7 +104,7 @@ fn error_with_status_200(code: i32, message: &str) -> HandlerOutput {
 }
 
 #[derive(Deserialize)]
-struct RaftJson {
+struct RaftCommandJson {
     command: String,
     #[serde(default)]
     value: String,
@@ -132,7 +132,7 @@ fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> 
     let (command, value) = match (call.params.get("command"), call.params.get("value")) {
         (Some(command), Some(value)) => (command.to_owned(), value.to_owned()),
         _ => {
-            let body: std::result::Result<RaftJson, _> = serde_json::from_slice(&call.request.body);
+            let body: std::result::Result<RaftCommandJson, _> = serde_json::from_slice(&call.request.body);
             let body = body.map_err(|error| {
                 Error::Invalid(format!("the request body is not a valid command: {error}"))
             })?;
@@ -143,7 +143,7 @@ fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> 
         "transferLeader" => Ok(value),
         other => Err(format!(
             "Not support command : {}",
-            crate::api_code::quoted(other)
+            crate::api_code::truncate_input(other)
         )),
     })
 }
@@ -195,8 +195,8 @@ fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Rejects a request to remove members, as Nacos does.
-fn leave(call: Call<'_>) -> Result<HandlerOutput> {
-    let verb = match call.route.verb.as_str() {
+fn reject_leave_request(call: Call<'_>) -> Result<HandlerOutput> {
+    let verb = match call.route.method.as_str() {
         "POST" => String::new(),
         verb => format!("{verb} "),
     };

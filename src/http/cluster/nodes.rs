@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::health::{liveness, readiness};
-use crate::api_code::quoted;
+use crate::api_code::truncate_input;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply, with_result_code};
 use crate::http::routes::{Call, Route, rows};
@@ -20,21 +20,21 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v1/core/cluster/self"              Operator Nothing V1Core local_node;
     Get "/v2/core/cluster/node/self"         Operator Nothing V2     local_node;
     Get "/v3/admin/core/cluster/node/self"   Operator Nothing V3     local_node;
-    Get "/v1/core/cluster/nodes"             Operator Nothing V1Core nodes;
-    Get "/v2/core/cluster/node/list"         Operator Nothing V2     nodes;
-    Get "/v3/admin/core/cluster/node/list"   Operator Nothing V3     nodes;
-    Get "/v3/console/core/cluster/nodes"     Operator Nothing V3     nodes;
-    Get "/v1/core/cluster/simple/nodes"      Operator Nothing V1Core addresses;
+    Get "/v1/core/cluster/nodes"             Operator Nothing V1Core list_nodes;
+    Get "/v2/core/cluster/node/list"         Operator Nothing V2     list_nodes;
+    Get "/v3/admin/core/cluster/node/list"   Operator Nothing V3     list_nodes;
+    Get "/v3/console/core/cluster/nodes"     Operator Nothing V3     list_nodes;
+    Get "/v1/core/cluster/simple/nodes"      Operator Nothing V1Core list_addresses;
     Get "/v1/core/cluster/health"            Operator Nothing V1Core health;
     Get "/v2/core/cluster/node/self/health"  Operator Nothing V2     health;
-    Get "/v1/core/ops/idInfo"                Operator Nothing V1Core ids_by_name;
-    Get "/v2/core/ops/ids"                   Operator Nothing V2Core ids;
-    Get "/v3/admin/core/ops/ids"             Operator Nothing V3     ids;
-    Get "/v3/admin/core/state"               Open     Nothing V3     state;
+    Get "/v1/core/ops/idInfo"                Operator Nothing V1Core id_generators_by_name;
+    Get "/v2/core/ops/ids"                   Operator Nothing V2Core list_id_generators;
+    Get "/v3/admin/core/ops/ids"             Operator Nothing V3     list_id_generators;
+    Get "/v3/admin/core/state"               Open     Nothing V3     get_server_state;
     Get "/v3/admin/core/state/liveness"      Open     Nothing V3     liveness;
     Get "/v3/admin/core/state/readiness"     Open     Nothing V3     readiness;
     Get "/v3/admin/core/ops/readiness"       Open     Nothing V3     readiness;
-    Get "/v3/admin/core/plugin/list"         Operator Nothing V3     plugins;
+    Get "/v3/admin/core/plugin/list"         Operator Nothing V3     list_plugins;
     Get "/v3/console/server/state"           Open     Nothing V3     console_server_state;
     Get "/v3/console/health/liveness"        Open     Nothing V3     liveness;
     Get "/v3/console/health/readiness"       Open     Nothing V3     readiness;
@@ -96,7 +96,7 @@ fn node_filter(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool +
     let state = call.params.get("state").unwrap_or_default().to_ascii_uppercase();
     if !state.is_empty() && !STATES.contains(&state.as_str()) {
         let asked = call.params.get("state").unwrap_or_default();
-        let text = format!("Illegal state: {}", quoted(asked));
+        let text = format!("Illegal state: {}", truncate_input(asked));
         return Err(Box::new(with_result_code(
             StatusCode::BAD_REQUEST,
             23_000,
@@ -110,14 +110,14 @@ fn node_filter(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool +
 }
 
 /// Lists the plugins. This server has none.
-fn plugins(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_plugins(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(Vec::<()>::new())
 }
 
-fn nodes(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_nodes(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = match node_filter(&call) {
         Ok(wanted) => wanted,
-        Err(refusal) => return Ok(HandlerOutput::Ready(*refusal)),
+        Err(rejection) => return Ok(HandlerOutput::Ready(*rejection)),
     };
     let services = Arc::clone(call.services);
     call.reply_async(async move {
@@ -126,7 +126,7 @@ fn nodes(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn addresses(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_addresses(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let (nodes, _) = all_nodes_and_local_node(&services).await?;
@@ -140,26 +140,26 @@ fn health(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The highest IDs of configs and of their history rows. An ID is derived from the log entry that created the item.
 fn newest_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
-    let (id, worker) = call.services.cluster.newest_id();
+    let (id, worker) = call.services.cluster.max_config_id();
     let info = json!({"currentId": id, "workerId": worker});
     ["config-info-id", "config-history-id"]
         .map(|name| (name, info.clone()))
         .into()
 }
 
-fn ids(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_id_generators(call: Call<'_>) -> Result<HandlerOutput> {
     let all = newest_ids(&call).into_iter();
     let all = all.map(|(name, info)| json!({"resource": name, "info": info}));
     call.reply(all.collect::<Vec<_>>())
 }
 
-fn ids_by_name(call: Call<'_>) -> Result<HandlerOutput> {
+fn id_generators_by_name(call: Call<'_>) -> Result<HandlerOutput> {
     let all = newest_ids(&call).into_iter();
     let all = all.map(|(name, info)| (name.to_owned(), info));
     call.reply(all.collect::<serde_json::Map<_, _>>())
 }
 
-fn state(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_server_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.server_state())
 }
 

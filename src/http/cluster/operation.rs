@@ -3,14 +3,14 @@
 use http::StatusCode;
 use http::header::HeaderValue;
 
-use crate::api_code::quoted;
+use crate::api_code::truncate_input;
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply, TEXT, with_result_code};
 use crate::http::routes::{Access, Call, Route, rows};
 use engine::error::{Error, Result};
 
-use super::health::is_ready;
+use super::health::check_readiness;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
@@ -57,7 +57,7 @@ fn liveness(_call: Call<'_>) -> Result<HandlerOutput> {
 
 /// `/v1/console/health/readiness`: succeeds if this node should receive new clients.
 fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(match is_ready(&call) {
+    Ok(HandlerOutput::Ready(match check_readiness(&call) {
         Ok(()) => reply::text("OK"),
         Err(reason) => reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), reason),
     }))
@@ -83,7 +83,7 @@ fn actuator_liveness(_call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn actuator_readiness(call: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(actuator_reply(is_ready(&call).is_ok())))
+    Ok(HandlerOutput::Ready(actuator_reply(check_readiness(&call).is_ok())))
 }
 
 fn actuator_reply(is_up: bool) -> Reply {
@@ -157,7 +157,7 @@ fn announcement_v3(call: Call<'_>) -> Result<HandlerOutput> {
     let Some(unknown) = language.filter(|language| !LANGUAGES.contains(language)) else {
         return announcement(call);
     };
-    let message = format!("Unsupported language: {}", quoted(unknown));
+    let message = format!("Unsupported language: {}", truncate_input(unknown));
     Ok(HandlerOutput::Ready(with_result_code(
         StatusCode::OK,
         30_000,

@@ -11,7 +11,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::{Configs, NewConfig, NewGray, RawConfigName};
+use crate::service::config::{Configs, NewConfig, NewGrayVersion, RawConfigName};
 use crate::service::release::Release;
 use domain::config::batch::StepPrecondition;
 use domain::config::{VersionSelector, label_terms};
@@ -69,8 +69,8 @@ impl ChangeJson {
 
     fn md5_precondition(&self) -> Result<StepPrecondition> {
         Ok(match self.md5.as_deref().map(str::trim) {
-            None => StepPrecondition::Anything,
-            Some("") => StepPrecondition::Nothing,
+            None => StepPrecondition::Any,
+            Some("") => StepPrecondition::Absent,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
                 StepPrecondition::Content(
@@ -80,7 +80,7 @@ impl ChangeJson {
         })
     }
 
-    fn gray(&self) -> Result<Option<NewGray<'_>>> {
+    fn gray_version(&self) -> Result<Option<NewGrayVersion<'_>>> {
         let Some(name) = self.gray_name.as_deref().filter(|name| !name.is_empty()) else {
             return Ok(None);
         };
@@ -92,7 +92,7 @@ impl ChangeJson {
         if self.content.is_some() && kind.is_empty() {
             return Err(Error::missing_parameter("grayType"));
         }
-        Ok(Some(NewGray {
+        Ok(Some(NewGrayVersion {
             name,
             kind,
             version: label_terms::required_format_version(expression),
@@ -109,14 +109,14 @@ impl ChangeJson {
         namespace: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (expected, gray) = (self.md5_precondition()?, self.gray()?);
+        let (expected, gray) = (self.md5_precondition()?, self.gray_version()?);
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
                 return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
             }
             let variant = gray.map(|gray| gray.name.to_owned());
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);
-            removal.variant = variant;
+            removal.gray_name = variant;
             release.remove(removal, expected);
             return Ok(());
         };
@@ -153,11 +153,11 @@ fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
     let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
-    let namespace = names::config(&call.params).namespace;
+    let namespace = names::raw_config_name(&call.params).namespace;
     let message = call
         .params
         .first_present(&["message", "publishMessage", "changeMessage"]);
-    message.unwrap_or_default().clone_into(&mut caller.routing.reason);
+    message.unwrap_or_default().clone_into(&mut caller.release_options.reason);
     let mut release = Release::default();
     for change in &changes {
         change.add_to_release(&mut release, configs, namespace, &caller)?;

@@ -48,7 +48,7 @@ impl<'a> From<&'a Attributes> for AttributesJson<'a> {
 /// The attributes that a history row has.
 pub(super) fn history_row_attributes(row: &ConfigHistoryRow) -> Value {
     let mut attributes = json!(AttributesJson::from(&*row.attributes));
-    if let Some(attributes) = attributes.as_object_mut().filter(|_| !row.is_whole) {
+    if let Some(attributes) = attributes.as_object_mut().filter(|_| !row.has_all_attributes) {
         attributes.retain(|name, _| matches!(name.as_str(), "type" | "appName" | "encryptedDataKey"));
     }
     attributes

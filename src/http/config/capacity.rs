@@ -28,7 +28,7 @@ fn reply_with_code_v1(code: u16, message: Option<&str>, data: Value) -> Reply {
 }
 
 /// The group or namespace in a request. If both are given, the group is used.
-fn scope(call: &Call<'_>) -> Option<QuotaScope> {
+fn quota_scope(call: &Call<'_>) -> Option<QuotaScope> {
     let given = |text: Option<&'_ str>| text.filter(|text| !text.trim().is_empty()).map(str::to_owned);
     let namespace = || given(call.params.namespace()).map(|id| QuotaScope::Namespace(NamespaceId::new(&id)));
     given(call.params.group())
@@ -58,7 +58,7 @@ fn quota_json(scope: &QuotaScope, quota: Quota, usage: usize, names: [&str; 2]) 
 }
 
 fn get_v1(call: Call<'_>) -> Result<HandlerOutput> {
-    let Some(scope) = scope(&call) else {
+    let Some(scope) = quota_scope(&call) else {
         let message = match call.params.get("tenant") {
             Some(_) => "tenant cannot be an empty string",
             None => "The parameter group and tenant cannot be empty at the same time",
@@ -80,7 +80,7 @@ fn get_v1(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn get_v3(call: Call<'_>) -> Result<HandlerOutput> {
-    let Some(scope) = scope(&call) else {
+    let Some(scope) = quota_scope(&call) else {
         return Ok(HandlerOutput::Ready(missing_parameter_reply_v3(
             MISSING_SCOPE_MESSAGE,
         )));
@@ -126,7 +126,7 @@ fn set_v1(call: Call<'_>) -> Result<HandlerOutput> {
     {
         return refused("parameter tenant is empty.");
     }
-    let Some(scope) = scope(&call) else {
+    let Some(scope) = quota_scope(&call) else {
         return refused("The parameter group and tenant cannot be empty at the same time");
     };
     if wanted == QuotaChange::default() {
@@ -146,7 +146,7 @@ fn set_v1(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn set_v3(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = quota_change(&call)?;
-    let Some(scope) = scope(&call) else {
+    let Some(scope) = quota_scope(&call) else {
         return Ok(HandlerOutput::Ready(missing_parameter_reply_v3(
             MISSING_SCOPE_MESSAGE,
         )));

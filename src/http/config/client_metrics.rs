@@ -57,8 +57,8 @@ fn reports_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
 }
 
 /// Checks that the request names a config, because API v3 only reports about a single config.
-fn check_names(params: &Params<'_>) -> Result<()> {
-    let name = names::config(params);
+fn require_config_name(params: &Params<'_>) -> Result<()> {
+    let name = names::raw_config_name(params);
     let ip = params.get("ip").ok_or(Error::missing_parameter("ip"))?;
     domain::model::validate::ip(ip.trim()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     name.check_characters()?;
@@ -74,14 +74,14 @@ fn check_names(params: &Params<'_>) -> Result<()> {
 /// namespaces, which requires an administrator.
 fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
     if call.route.dialect == Dialect::V3 {
-        check_names(&call.params)?;
+        require_config_name(&call.params)?;
     }
     let metered = parse_metrics_request(&call.params)?;
     if metered.keys.is_empty() {
         call.permissions().require_administrator()?;
     } else {
         call.check_permission(
-            &Resource::config(&names::config(&call.params).key()?),
+            &Resource::config(&names::raw_config_name(&call.params).key()?),
             Action::Read,
         )?;
     }
@@ -98,7 +98,7 @@ fn parse_metrics_request(params: &Params<'_>) -> Result<ClientMetricsRequest> {
     domain::model::validate::ip(&ip).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     let is_named = params.get("dataId").is_some_and(|name| !name.trim().is_empty());
     let keys = if is_named {
-        let key = names::config(params).key()?;
+        let key = names::raw_config_name(params).key()?;
         let named = format!("{}+{}", key.data_id(), key.group());
         match key.namespace() {
             // 2.x clients omit the default namespace; 3.x clients call it `public`.
@@ -115,13 +115,13 @@ fn parse_metrics_request(params: &Params<'_>) -> Result<ClientMetricsRequest> {
 mod tests {
     use super::*;
 
-    fn read(query: &str) -> Result<ClientMetricsRequest> {
+    fn parse_query(query: &str) -> Result<ClientMetricsRequest> {
         parse_metrics_request(&Params::parse(query.as_bytes(), b"").expect("parameters"))
     }
 
     #[test]
     fn config_is_queried_with_every_namespace_spelling() {
-        let keys = |query| read(query).map(|metered| metered.keys);
+        let keys = |query| parse_query(query).map(|metered| metered.keys);
         assert_eq!(keys("ip=10.0.0.1"), Ok(vec![]));
         let default = Ok(vec!["d+g".to_owned(), "d+g+public".to_owned()]);
         assert_eq!(keys("ip=a&dataId=d&group=g"), default);
@@ -131,10 +131,10 @@ mod tests {
             Ok(vec!["d+g+n".to_owned()])
         );
         assert!(matches!(
-            read("dataId=d&group=g"),
+            parse_query("dataId=d&group=g"),
             Err(Error::Missing { name: "ip", .. })
         ));
-        assert!(read("ip=a&dataId=d%20e&group=g").is_err());
-        assert!(read("ip=a%20b").is_err());
+        assert!(parse_query("ip=a&dataId=d%20e&group=g").is_err());
+        assert!(parse_query("ip=a%20b").is_err());
     }
 }

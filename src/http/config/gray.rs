@@ -22,7 +22,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// The gray version named by `grayName`, or all of them in matching order.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let variants = call.services.configs.gray_versions(&key);
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     if let Some(name) = name {
@@ -48,7 +48,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
             return Err(Error::Missing { name, kind: "" });
         }
     }
-    let key = call.config()?;
+    let key = call.config_key()?;
     if let Some(gray) = publishing::requested_gray_version(&call.params)? {
         call.services.configs.check_addresses(&key, gray)?;
     }
@@ -56,7 +56,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    call.config()?;
+    call.config_key()?;
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     let name = name.ok_or(Error::Missing {
         name: "grayName",

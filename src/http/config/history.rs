@@ -10,7 +10,7 @@ use super::attributes::ext_info;
 use crate::http::dialect::Dialect;
 use crate::http::form::{self, NamespaceSpelling, Params};
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
-use crate::http::pages::{PageJson, page};
+use crate::http::pages::{PageJson, parse_page};
 use crate::http::reply::{self, JSON_UTF8, LazyList, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::RawConfigName;
@@ -27,8 +27,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/cs/history"          ConfigRead Log V2       get_history_row;
     Get "/v1/cs/history/previous" ConfigRead Log V1Config get_previous_row;
     Get "/v2/cs/history/previous" ConfigRead Log V2       get_previous_row;
-    Get "/v1/cs/history/configs"  ConfigList Log V1Config configs;
-    Get "/v2/cs/history/configs"  ConfigList Log V2       configs;
+    Get "/v1/cs/history/configs"  ConfigList Log V1Config list_configs;
+    Get "/v2/cs/history/configs"  ConfigList Log V2       list_configs;
 };
 
 /// Default page number and page size.
@@ -48,20 +48,20 @@ fn list_or_get_row(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// A page of the history rows of a config, newest first, without contents.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
-    let page = page(&call.params, Some(DEFAULT_PAGE))?.limit_size(PAGE_SIZE_MAX);
+    let key = call.config_key()?;
+    let page = parse_page(&call.params, Some(DEFAULT_PAGE))?.limit_size(PAGE_SIZE_MAX);
     let spelling = call.params.namespace_spelling();
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
         Ok(PageJson::from(
-            rows.map(|row| RowJson::new(&row, false, spelling)),
+            rows.map(|row| HistoryRowJson::new(&row, false, spelling)),
         ))
     })
 }
 
 /// Returns the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, HistoryId(number_param(&call.params, "nid")?));
+    let (key, id) = (call.config_key()?, HistoryId(number_param(&call.params, "nid")?));
     let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
@@ -74,7 +74,7 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/previous`: the newest history row of a config.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, ConfigId(number_param(&call.params, "id")?));
+    let (key, id) = (call.config_key()?, ConfigId(number_param(&call.params, "id")?));
     let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
@@ -91,7 +91,7 @@ fn row_with_content_reply(
     spelling: NamespaceSpelling,
     row: Option<ConfigHistoryRow>,
 ) -> Reply {
-    let row = row.map(|row| RowJson::new(&row, true, spelling));
+    let row = row.map(|row| HistoryRowJson::new(&row, true, spelling));
     match dialect {
         Dialect::V1Config if row.is_none() => reply::reply(StatusCode::OK, Some(JSON_UTF8), ""),
         Dialect::V1Config => dialect.reply(row),
@@ -101,11 +101,11 @@ fn row_with_content_reply(
 
 pub(super) fn number_param(params: &Params<'_>, name: &'static str) -> Result<u64> {
     let text = params.get(name).ok_or(Error::Missing { name, kind: "Long" })?;
-    form::number(text, "java.lang.Long")
+    form::parse_numeric_param(text, "java.lang.Long")
 }
 
 /// GET `/configs`: the configs of a namespace, without their contents.
-fn configs(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let spelling = call.params.namespace_spelling();
     list_namespace_configs(&call, move |entries, list| {
         list.reply(LazyList(
@@ -147,7 +147,7 @@ pub(super) fn list_namespace_configs(
 /// A history row in the Nacos format (`ConfigHistoryInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct RowJson {
+struct HistoryRowJson {
     id: String,
     last_id: i64,
     data_id: String,
@@ -167,29 +167,29 @@ struct RowJson {
     encrypted_data_key: Option<String>,
 }
 
-impl RowJson {
+impl HistoryRowJson {
     /// Converts a history row. As in Nacos, rows in lists have no content and no MD5.
-    fn new(row: &ConfigHistoryRow, whole: bool, spelling: NamespaceSpelling) -> RowJson {
+    fn new(row: &ConfigHistoryRow, whole: bool, spelling: NamespaceSpelling) -> HistoryRowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let publish_type = if row.variant == VersionSelector::Formal {
+        let publish_type = if row.version == VersionSelector::Formal {
             "formal"
         } else {
             "gray"
         };
-        RowJson {
+        HistoryRowJson {
             id: row.id.0.to_string(),
             last_id: -1,
             data_id: row.key.data_id().to_owned(),
             group: row.key.group().to_owned(),
-            tenant: spelling.of(&row.key).to_owned(),
+            tenant: spelling.namespace_for(&row.key).to_owned(),
             app_name: row.attributes.app_name.to_string(),
             md5: whole.then(|| row.md5.hex().to_string()),
             content: whole.then(|| String::from_utf8_lossy(&row.content).into_owned()),
             src_ip: some(&row.ip),
             src_user: some(&row.user),
-            op_type: operation(row),
+            op_type: padded_operation_type(row),
             publish_type,
-            gray_name: row.variant.gray_name().to_owned(),
+            gray_name: row.version.gray_name().to_owned(),
             ext_info: ext_info(row),
             created_time: format_iso_time(CREATED_MS),
             last_modified_time: format_iso_time(row.at_ms),
@@ -200,7 +200,7 @@ impl RowJson {
 
 /// The operation type of a row, padded with spaces: the Java server stores it in a CHAR(10) column, and its console
 /// trims it.
-pub(super) fn operation(row: &ConfigHistoryRow) -> String {
+pub(super) fn padded_operation_type(row: &ConfigHistoryRow) -> String {
     format!("{:<10}", row.operation.as_str())
 }
 
@@ -229,7 +229,7 @@ impl<'a> ConfigJson<'a> {
             content: None,
             md5: None,
             encrypted_data_key: None,
-            tenant: spelling.of(&entry.key),
+            tenant: spelling.namespace_for(&entry.key),
             app_name: &entry.attributes.app_name,
             r#type: entry.attributes.kind.as_str(),
             last_modified: entry.modified_ms,

@@ -8,7 +8,7 @@ use super::history::{self, number_param};
 use super::v3::gray_rule_json;
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{page_v3, to_page_json};
+use crate::http::pages::{parse_page_v3, to_page_json};
 use crate::http::reply::{LazyList, Reply, empty_to_null, with_result_code};
 use crate::http::routes::{Call, Route, rows};
 use domain::config::{ConfigHistoryRow, ConfigId, HistoryId, VersionSelector};
@@ -19,11 +19,11 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/admin/cs/history"            ConfigRead Log V3 get_history_row;
     Get "/v3/admin/cs/history/list"       ConfigRead Log V3 list;
     Get "/v3/admin/cs/history/previous"   ConfigRead Log V3 get_previous_row;
-    Get "/v3/admin/cs/history/configs"    ConfigList Log V3 configs;
+    Get "/v3/admin/cs/history/configs"    ConfigList Log V3 list_configs;
     Get "/v3/console/cs/history"          ConfigRead Log V3 get_history_row;
     Get "/v3/console/cs/history/list"     ConfigRead Log V3 list;
     Get "/v3/console/cs/history/previous" ConfigRead Log V3 get_previous_row;
-    Get "/v3/console/cs/history/configs"  ConfigList Log V3 configs;
+    Get "/v3/console/cs/history/configs"  ConfigList Log V3 list_configs;
 };
 
 /// All row IDs are multiples of this value, except those of configs that were deleted together. A row ID does not
@@ -34,8 +34,8 @@ const ROW_ID_STEP: u64 = 1 << 12;
 /// each row includes the MD5 of its content (Nacos leaves it empty), and rows of gray versions include their name and
 /// rule.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
-    let page = page_v3(&call.params)?.limit_size(history::PAGE_SIZE_MAX);
+    let key = call.config_key()?;
+    let page = parse_page_v3(&call.params)?.limit_size(history::PAGE_SIZE_MAX);
     let with_md5 = call.params.flag("withMd5")?.unwrap_or(false);
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
@@ -43,7 +43,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
             let mut shown = history_summary_json(row);
             if let Some(shown) = shown.as_object_mut().filter(|_| with_md5) {
                 shown.insert("md5".to_owned(), json!(row.md5.hex().as_str()));
-                if let VersionSelector::Gray { name, rule: selected } = &row.variant {
+                if let VersionSelector::Gray { name, rule: selected } = &row.version {
                     shown.insert("grayName".to_owned(), json!(name));
                     shown.insert("grayRule".to_owned(), gray_rule_json(selected).into());
                 }
@@ -57,7 +57,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET: the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, HistoryId(number_param(&call.params, "nid")?));
+    let (key, id) = (call.config_key()?, HistoryId(number_param(&call.params, "nid")?));
     Ok(HandlerOutput::blocking(
         call.services,
         move |services| match services.configs.history.row(&key, id)? {
@@ -70,7 +70,7 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/previous`: the newest history row of the config with this ID. Tools also send the ID of a history
 /// row, in which case the preceding row is returned.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, ConfigId(number_param(&call.params, "id")?));
+    let (key, id) = (call.config_key()?, ConfigId(number_param(&call.params, "id")?));
     Ok(HandlerOutput::blocking(call.services, move |services| {
         let newest = match services.configs.history.newest_row(&key, id)? {
             None => services.configs.history.previous_row(&key, HistoryId(id.0))?,
@@ -84,7 +84,7 @@ fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/configs`: the configs of a namespace.
-fn configs(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_configs(call: Call<'_>) -> Result<HandlerOutput> {
     history::list_namespace_configs(&call, |entries, list| {
         let shown = entries.iter().map(|entry| {
             json!({
@@ -124,12 +124,12 @@ fn row_with_content_reply(row: &ConfigHistoryRow) -> Reply {
             ("md5", json!(row.md5.hex().as_str())),
             ("content", json!(String::from_utf8_lossy(&row.content))),
             ("encryptedDataKey", json!(&*row.attributes.encrypted_data_key)),
-            ("grayName", json!(row.variant.gray_name())),
+            ("grayName", json!(row.version.gray_name())),
             ("extInfo", json!(ext_info(row))),
             ("schema", json!(row.attributes.schema)),
             ("attributes", history_row_attributes(row)),
         ];
-        if let VersionSelector::Gray { rule: selected, .. } = &row.variant {
+        if let VersionSelector::Gray { rule: selected, .. } = &row.version {
             shown.insert("grayRule".to_owned(), gray_rule_json(selected).into());
         }
         shown.extend(more.map(|(name, value)| (name.to_owned(), value)));
@@ -138,7 +138,7 @@ fn row_with_content_reply(row: &ConfigHistoryRow) -> Reply {
 }
 
 fn history_summary_json(row: &ConfigHistoryRow) -> Value {
-    let is_formal = row.variant == VersionSelector::Formal;
+    let is_formal = row.version == VersionSelector::Formal;
     let mut shown = json!({
         "id": row.id.0.to_string(),
         "namespaceId": row.key.public_namespace(),
@@ -151,7 +151,7 @@ fn history_summary_json(row: &ConfigHistoryRow) -> Value {
         "modifyTime": row.at_ms,
         "srcIp": empty_to_null(&row.ip),
         "srcUser": empty_to_null(&row.user),
-        "opType": history::operation(row),
+        "opType": history::padded_operation_type(row),
         "publishType": if is_formal { "formal" } else { "gray" },
     });
     if let Some(shown) = shown.as_object_mut().filter(|_| !row.message.is_empty()) {

@@ -32,7 +32,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v1/cs/listener"                     Checked    Log V1Config configs_of_listener;
     Get  "/v3/admin/cs/listener"               Checked    Log V3       configs_of_listener;
     Get  "/v3/console/cs/config/listener/ip"   Checked    Log V3       configs_of_listener;
-    Get  "/v1/cs/communication/configWatchers" ConfigRead Log V1Config watchers;
+    Get  "/v1/cs/communication/configWatchers" ConfigRead Log V1Config list_local_listeners;
     Get  "/v1/cs/communication/watcherConfigs" Checked    Log V1Config watched_configs;
 };
 
@@ -55,7 +55,7 @@ const PROBE_RESPONSE_NEW_HEADER: HeaderName = HeaderName::from_static("probe-mod
 
 /// POST: returns the configs that differ from what the client has, or waits until one does.
 fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
-    let (rights, request) = (call.permissions(), call.request);
+    let (permissions, request) = (call.permissions(), call.request);
     let text = call.params.take("Listening-Configs").unwrap_or_default();
     if text.trim().is_empty() {
         return Err(invalid_listen_request_error());
@@ -75,7 +75,7 @@ fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         )));
     };
     let listened = entries.iter().map(|entry| Resource::config(&entry.key));
-    rights.check_any_permitted(listened, Action::Read)?;
+    permissions.check_any_permitted(listened, Action::Read)?;
     let timeout = request.header("long-pulling-timeout");
     let is_short = timeout.is_none();
     let hold = match timeout {
@@ -91,7 +91,7 @@ fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::deferred(async move {
         // Rechecked for each change: the client may have gained or lost permissions in the meantime.
         let may_read = |key: &ConfigKey| {
-            rights
+            permissions
                 .check_permission(&Resource::config(key), Action::Read)
                 .is_ok()
         };
@@ -164,13 +164,13 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     }
     let mut text = String::with_capacity(64 * changed.len());
     for entry in changed {
-        encode(entry.key.data_id(), &mut text);
+        java_url_encode(entry.key.data_id(), &mut text);
         text.push_str("%02");
-        encode(entry.key.group(), &mut text);
+        java_url_encode(entry.key.group(), &mut text);
         // As in Nacos, a blank namespace is omitted.
         if let Some(namespace) = entry.namespace().filter(|namespace| !namespace.is_empty()) {
             text.push_str("%02");
-            encode(namespace, &mut text);
+            java_url_encode(namespace, &mut text);
         }
         text.push_str("%01");
     }
@@ -199,7 +199,7 @@ fn probe_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, Stri
 }
 
 /// Encodes like `java.net.URLEncoder`.
-fn encode(text: &str, encoded: &mut String) {
+fn java_url_encode(text: &str, encoded: &mut String) {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
     for byte in text.bytes() {
         match byte {
@@ -238,27 +238,27 @@ fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String,
 
 /// Addresses that listen to a config, with the MD5s that they have. Covers all nodes unless `aggregation=false`.
 fn listeners_of_config(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, dialect) = (call.config()?, call.route.dialect);
+    let (key, dialect) = (call.config_key()?, call.route.dialect);
     let (services, here) = (Arc::clone(call.services), is_local_only(&call.params));
     Ok(HandlerOutput::deferred(async move {
         let found = match here {
             true => services.configs.listeners.local_listeners(&key),
             false => services.configs.listeners.cluster_listeners(&key).await,
         };
-        Ok(listeners_reply(dialect, "config", addresses(found)))
+        Ok(listeners_reply(dialect, "config", md5_by_address(found)))
     }))
 }
 
 /// GET `/v1/cs/communication/configWatchers`: addresses that listen to a config on this node only.
-fn watchers(call: Call<'_>) -> Result<HandlerOutput> {
-    let found = call.services.configs.listeners.local_listeners(&call.config()?);
+fn list_local_listeners(call: Call<'_>) -> Result<HandlerOutput> {
+    let found = call.services.configs.listeners.local_listeners(&call.config_key()?);
     call.reply(ListenersJson {
         collect_status: None,
-        listeners: addresses(found),
+        listeners: md5_by_address(found),
     })
 }
 
-fn addresses(found: BTreeMap<String, ClientConfigVersion>) -> BTreeMap<String, String> {
+fn md5_by_address(found: BTreeMap<String, ClientConfigVersion>) -> BTreeMap<String, String> {
     found
         .into_iter()
         .map(|(ip, seen)| (ip, seen.md5_string()))
@@ -272,10 +272,10 @@ fn is_local_only(params: &Params<'_>) -> bool {
 /// Configs that an address listens to, on all nodes unless `aggregation=false`. Without a namespace, only the default one
 /// is included, unless `all=true`.
 fn configs_of_listener(call: Call<'_>) -> Result<HandlerOutput> {
-    let (rights, params, dialect) = (call.permissions(), &call.params, call.route.dialect);
+    let (permissions, params, dialect) = (call.permissions(), &call.params, call.route.dialect);
     let namespace = NamespaceId::from(params.namespace());
     let all = namespace.is_default() && params.get("all") == Some("true");
-    let ip = address(params)?.to_owned();
+    let ip = ip_param(params)?.to_owned();
     let (services, here) = (Arc::clone(call.services), is_local_only(params));
     Ok(HandlerOutput::deferred(async move {
         let found = match here {
@@ -286,40 +286,40 @@ fn configs_of_listener(call: Call<'_>) -> Result<HandlerOutput> {
             .into_iter()
             .filter(|(key, _)| all || key.namespace() == namespace.as_str())
             .filter(|(key, _)| {
-                rights
+                permissions
                     .check_permission(&Resource::config(key), Action::Read)
                     .is_ok()
             });
-        Ok(listeners_reply(dialect, "ip", group_keys(found)))
+        Ok(listeners_reply(dialect, "ip", md5_by_group_key(found)))
     }))
 }
 
 /// GET `/v1/cs/communication/watcherConfigs`: configs that an address listens to on this node.
 fn watched_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let rights = call.permissions();
+    let permissions = call.permissions();
     let found = call
         .services
         .configs
         .listeners
-        .local_listened_configs(address(&call.params)?);
+        .local_listened_configs(ip_param(&call.params)?);
     let may_read = |(key, _): &(ConfigKey, ClientConfigVersion)| {
-        rights
+        permissions
             .check_permission(&Resource::config(key), Action::Read)
             .is_ok()
     };
     call.reply(ListenersJson {
         collect_status: None,
-        listeners: group_keys(found.into_iter().filter(may_read)),
+        listeners: md5_by_group_key(found.into_iter().filter(may_read)),
     })
 }
 
-fn address<'a>(params: &'a Params<'_>) -> Result<&'a str> {
-    names::config(params).check_characters()?;
+fn ip_param<'a>(params: &'a Params<'_>) -> Result<&'a str> {
+    names::raw_config_name(params).check_characters()?;
     params.get("ip").ok_or(Error::missing_parameter("ip"))
 }
 
 /// Maps configs to their MD5s, keyed by the Nacos group key `dataId+group[+tenant]`.
-fn group_keys(found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>) -> BTreeMap<String, String> {
+fn md5_by_group_key(found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>) -> BTreeMap<String, String> {
     found
         .map(|(key, seen)| {
             let mut text = format!("{}+{}", key.data_id(), key.group());
@@ -339,7 +339,7 @@ mod tests {
 
     const MD5: &str = "0123456789abcdef0123456789abcdef";
 
-    fn read(text: &str) -> Vec<ListenedConfig> {
+    fn parse_entries(text: &str) -> Vec<ListenedConfig> {
         parse_listen_entries(text)
             .expect("valid names")
             .expect("the form")
@@ -348,7 +348,7 @@ mod tests {
     #[test]
     fn entries_have_three_or_four_fields() {
         let text = format!("a\u{2}g\u{2}{MD5}\u{1}b\u{2}g\u{2}\u{2}dev\u{1}c\u{2}g\u{2}x\u{2}public\u{1}");
-        let read = read(&text);
+        let read = parse_entries(&text);
         let parts: Vec<_> = read
             .iter()
             .map(|entry| {
@@ -365,7 +365,7 @@ mod tests {
             parts,
             [
                 ("a", "", md5, None),
-                ("b", "dev", ClientConfigVersion::Nothing, Some("dev")),
+                ("b", "dev", ClientConfigVersion::Absent, Some("dev")),
                 ("c", "", ClientConfigVersion::Other, Some("public")),
             ]
         );
@@ -403,7 +403,7 @@ mod tests {
     #[test]
     fn entries_are_limited_to_ten_thousand() {
         let mut text = "a\u{2}g\u{2}\u{1}".repeat(LISTENED_CONFIGS_MAX);
-        assert_eq!(read(&text).len(), LISTENED_CONFIGS_MAX);
+        assert_eq!(parse_entries(&text).len(), LISTENED_CONFIGS_MAX);
         text.push_str("a\u{2}g\u{2}\u{1}");
         assert_eq!(parse_listen_entries(&text), Err(invalid_listen_request_error()));
     }
@@ -450,7 +450,7 @@ mod tests {
     #[test]
     fn responses_echo_client_spelling() {
         let text = format!("a:b\u{2}g\u{2}{MD5}\u{1}a\u{2}g\u{2}\u{2}\u{1}a\u{2}g\u{2}\u{2}PUBLIC\u{1}");
-        let reply = poll_reply(&read(&text), true);
+        let reply = poll_reply(&parse_entries(&text), true);
         assert_eq!(
             reply.headers().get(PROBE_RESPONSE_HEADER).unwrap(),
             "a:b:g;a:g;a:g;"
@@ -458,7 +458,7 @@ mod tests {
         let new = "a%3Ab%02g%01a%02g%01a%02g%02PUBLIC%01";
         assert_eq!(reply.headers().get(PROBE_RESPONSE_NEW_HEADER).unwrap(), new);
         let mut encoded = String::new();
-        encode("a.b-c_d* é", &mut encoded);
+        java_url_encode("a.b-c_d* é", &mut encoded);
         assert_eq!(encoded, "a.b-c_d*+%C3%A9");
     }
 }

@@ -20,7 +20,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save;
     Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 apply_proposal_action;
     Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 proposal_contents;
-    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 rules;
+    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 get_rules;
     Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_rules;
 };
 
@@ -59,14 +59,14 @@ pub(super) struct SavedProposalJson {
 /// The proposals that the client may read, or only the one with the number `id`.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.get("id").filter(|text| !text.is_empty());
-    let id = id.map(|text| form::number(text, "long")).transpose()?;
+    let id = id.map(|text| form::parse_numeric_param(text, "long")).transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.list(&caller, id).await })
 }
 
 /// The contents of a proposal, together with the currently published contents.
 fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = form::number(call.params.required("id")?, "long")?;
+    let id = form::parse_numeric_param(call.params.required("id")?, "long")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.proposed_contents(&caller, id).await })
 }
@@ -87,7 +87,7 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
         ))
     })?;
     let (services, mut caller) = (Arc::clone(call.services), call.caller());
-    caller.routing.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
+    caller.release_options.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
             "a proposal must contain either config changes or approval rules".to_owned(),
@@ -108,7 +108,7 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
         }
         .into();
         return call.reply_async(async move {
-            if caller.routing.is_dry_run {
+            if caller.release_options.is_dry_run {
                 let warnings = services.proposals.dry_run_edit(&caller, edit).await?;
                 return Ok(SavedProposalJson { id: None, warnings });
             }
@@ -120,8 +120,8 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
         });
     }
     let revision = body.revision;
-    caller.routing.reason = body.reason;
-    caller.routing.proposal = Some(ProposalOptions {
+    caller.release_options.reason = body.reason;
+    caller.release_options.proposal = Some(ProposalOptions {
         at_ms: body.at_ms,
         replaces: body.id.map(|id| ProposalRevision { id, revision }),
     });
@@ -152,10 +152,10 @@ fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
 fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     let params = &call.params;
     let (id, action) = (
-        form::number(params.required("id")?, "long")?,
+        form::parse_numeric_param(params.required("id")?, "long")?,
         params.required("action")?,
     );
-    let revision = || form::number(params.required("revision")?, "long");
+    let revision = || form::parse_numeric_param(params.required("revision")?, "long");
     let text = || params.get("text").unwrap_or_default().to_owned();
     Ok(match action {
         "approve" => Edit::Approve {
@@ -169,7 +169,7 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
             id,
             revision: revision()?,
             time: match params.get("atMs").filter(|text| !text.is_empty()) {
-                Some(text) => Some(scheduled_time(form::number(text, "long")?)),
+                Some(text) => Some(scheduled_time(form::parse_numeric_param(text, "long")?)),
                 None => None,
             },
         },
@@ -187,16 +187,16 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     })
 }
 
-fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::config(&call.params);
+fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
+    let name = names::raw_config_name(&call.params);
     name.check_characters()?;
     Ok(NamespaceId::from(name.namespace))
 }
 
 /// The approval rules of a namespace. Administrators also see who could approve, which groups no rule covers, and which
 /// applications would fail. With `rules`, they see this for the given rules instead.
-fn rules(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = namespace(&call)?;
+fn get_rules(call: Call<'_>) -> Result<HandlerOutput> {
+    let namespace = requested_namespace(&call)?;
     let wanted = call
         .params
         .get("rules")
@@ -214,7 +214,7 @@ fn set_rules(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn requested_rules(call: &Call<'_>) -> Result<ProposedRules> {
     Ok(ProposedRules {
-        namespace_id: namespace(call)?.as_public_str().to_owned(),
+        namespace_id: requested_namespace(call)?.as_public_str().to_owned(),
         rules: serde_json::from_str(call.params.required("rules")?)
             .map_err(|error| Error::Invalid(format!("rules must be a JSON array: {error}")))?,
     })

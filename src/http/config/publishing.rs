@@ -7,7 +7,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply;
 use crate::http::routes::Call;
-use crate::service::config::{NewConfig, NewGray};
+use crate::service::config::{NewConfig, NewGrayVersion};
 use domain::config::{LABEL_PRIORITY, label_terms};
 use engine::error::Result;
 
@@ -26,7 +26,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let cas_md5 = header_or("casMd5");
     let beta_ips = header_or("betaIps");
     let new = NewConfig {
-        name: names::config(params),
+        name: names::raw_config_name(params),
         content,
         tag: params.get("tag"),
         gray: requested_gray_version(params)?,
@@ -57,7 +57,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The gray version in a publish request, if there is one.
-pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Option<NewGray<'a>>> {
+pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Option<NewGrayVersion<'a>>> {
     let given = |name| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     // Nacos 3.2 tools send the rule under either of two parameter names.
     let of_nacos = given("grayMatchRuleExp");
@@ -67,8 +67,8 @@ pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Optio
     let version = given("grayVersion").unwrap_or_else(|| label_terms::required_format_version(expression));
     // Before Nacos 3.2 had rules for labels, the default was `label`, in which a comma separates pairs.
     let is_of_nacos = of_nacos.is_some() || label_terms::check(version, expression).is_ok();
-    let priority = given("grayPriority").map(|text| form::number(text, "int"));
-    Ok(Some(NewGray {
+    let priority = given("grayPriority").map(|text| form::parse_numeric_param(text, "int"));
+    Ok(Some(NewGrayVersion {
         name,
         kind: given("grayType").unwrap_or(if is_of_nacos { "tagv2" } else { "label" }),
         version,

@@ -43,7 +43,7 @@ impl ConfigRenderer {
             {
                 let clients = Arc::clone(&services.clients);
                 Ok(HandlerOutput::deferred(async move {
-                    let json = clients.large_texts.get_or_encode(reading.content()).await;
+                    let json = clients.large_contents.get_or_encode(reading.content()).await;
                     show(Some(reading), json)
                 }))
             }
@@ -72,7 +72,7 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
             read_served_version(&services, client, &key, tag.as_deref())?,
         )? {
             HandlerOutput::Ready(reply) => Ok(reply),
-            HandlerOutput::Later(reply) => reply.await,
+            HandlerOutput::Pending(reply) => reply.await,
         }
     }))
 }
@@ -120,7 +120,7 @@ fn read_served_version(
 }
 
 /// All details of a config. Must be called where blocking is allowed.
-pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
+pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
     reject_uncertain_not_found(services, services.configs.detail(key)?)
 }
 
@@ -141,7 +141,7 @@ fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Resul
 pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes) {
     match reading {
         ServedVersion::Formal(entry) => {
-            let headers = headers(&entry.attributes, entry.md5_hex, entry.last_modified);
+            let headers = config_headers(&entry.attributes, entry.md5_hex, entry.last_modified);
             (headers, entry.content.clone())
         }
         ServedVersion::Matched(gray) => {
@@ -162,12 +162,12 @@ pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes)
 }
 
 fn gray_headers(gray: &Gray) -> HeaderMap {
-    headers(&gray.attributes, gray.md5_hex, gray.last_modified)
+    config_headers(&gray.attributes, gray.md5_hex, gray.last_modified)
 }
 
 /// Response headers for a config. `Encrypted-Data-Key` is always present and usually empty, as recorded from
 /// Nacos.
-fn headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
+fn config_headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
     let encrypted_data_key = &attributes.encrypted_data_key;
     let mut headers = HeaderMap::with_capacity(12);
     headers.insert(CONTENT_TYPE, TEXT);
@@ -202,7 +202,7 @@ mod tests {
                 encrypted_data_key: key.into(),
                 ..Attributes::default()
             };
-            let headers = headers(&attributes, md5, HttpDate::from_ms(0));
+            let headers = config_headers(&attributes, md5, HttpDate::from_ms(0));
             let value = headers.get(ENCRYPTED_DATA_KEY);
             value.map(|value| value.to_str().expect("a text").to_owned())
         };

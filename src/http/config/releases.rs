@@ -99,9 +99,9 @@ pub(super) fn build_release(
 }
 
 /// The caller with its release options, which may be in the body or in parameters.
-fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
+fn release_caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     let mut caller = call.caller_with_release_options()?;
-    let routing = &mut caller.routing;
+    let routing = &mut caller.release_options;
     for (given, text) in [
         (&body.reason, &mut routing.reason),
         (&body.emergency_reason, &mut routing.emergency),
@@ -119,7 +119,7 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     }
     routing.is_dry_run |= body.dry_run;
     if body.part_of.is_some() {
-        routing.series = Some(MultiPartRelease::from_id(body.part_of));
+        routing.multi_part = Some(MultiPartRelease::from_id(body.part_of));
     }
     Ok(caller)
 }
@@ -138,7 +138,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
     {
         return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
     }
-    let caller = caller(&call, &body)?;
+    let caller = release_caller(&call, &body)?;
     let services = Arc::clone(call.services);
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {

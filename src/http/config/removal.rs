@@ -31,7 +31,7 @@ fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
     if params.get("delType") == Some("ids") {
         return remove_by_ids(&call, RestResult::ok(true));
     }
-    let key = call.config()?;
+    let key = call.config_key()?;
     let tag = params.get("tag").filter(|tag| !tag.trim().is_empty());
     check_tag(tag)?;
     if params.get("beta") != Some("true") {
@@ -65,7 +65,7 @@ fn stop_beta(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 pub(super) fn remove_gray_version(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
-    let (key, caller) = (call.config()?, call.immediate_caller()?);
+    let (key, caller) = (call.config_key()?, call.immediate_caller()?);
     let services = Arc::clone(call.services);
     call.await_and_reply_success(
         async move { services.configs.remove(key, variant, &caller).await },

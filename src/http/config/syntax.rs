@@ -15,21 +15,21 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/rnacos/syntax" NamespaceWrite Leader  V3 set;
 };
 
-fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::config(&call.params);
+fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
+    let name = names::raw_config_name(&call.params);
     name.check_characters()?;
     Ok(NamespaceId::from(name.namespace))
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let rules = call.services.configs.releases.syntax.rules(&namespace(&call)?)?;
+    let rules = call.services.configs.releases.syntax.rules(&requested_namespace(&call)?)?;
     call.reply(rules)
 }
 
 /// Sets `mode`, which is `off`, `warn` or `refuse`. `patterns` is a JSON list of exceptions such as
 /// `[{"dataId":"*.xml","mode":"off"}]`.
 fn set(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = namespace(&call)?;
+    let namespace = requested_namespace(&call)?;
     let mode = call.params.required("mode")?;
     let patterns = call.params.get("patterns").filter(|text| !text.trim().is_empty());
     let rules = Rules {

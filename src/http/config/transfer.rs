@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::selection::{self, parse_config_ids};
-use crate::http::content::{Content, PartWriter};
+use crate::http::content::{Content, ChunkWriter};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
@@ -29,11 +29,11 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/admin/cs/config/export"    Checked Log     V3 export;
     Post "/v3/admin/cs/config/import"    Checked Leader  V3 import;
-    Post "/v3/admin/cs/config/clone"     Checked Leader  V3 clone;
+    Post "/v3/admin/cs/config/clone"     Checked Leader  V3 clone_configs;
     Get  "/v3/console/cs/config/export2" Checked Log     V3 export;
     Post "/v3/console/cs/config/export2" Checked Log     V3 export_selected;
     Post "/v3/console/cs/config/import"  Checked Leader  V3 import;
-    Post "/v3/console/cs/config/clone"   Checked Leader  V3 clone;
+    Post "/v3/console/cs/config/clone"   Checked Leader  V3 clone_configs;
 };
 
 fn export(call: Call<'_>) -> Result<HandlerOutput> {
@@ -55,7 +55,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
     let text = |names: &[&str]| params.first_present(names).unwrap_or_default();
     let chosen = params.list(&["ids"]).filter(|ids| !ids.trim().is_empty());
     let chosen = chosen.map(|list| parse_config_ids(&list)).transpose()?;
-    let namespace = namespace(call)?;
+    let namespace = requested_namespace(call)?;
     let chosen = chosen.map(|ids| selection::selected_ids(call, &ids, Action::Read));
     let chosen = chosen.transpose()?;
     if let Some(ids) = &chosen {
@@ -72,7 +72,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
         ..Query::all(namespace)
     };
     let services = Arc::clone(call.services);
-    let write = move |writer: &mut PartWriter| match chosen {
+    let write = move |writer: &mut ChunkWriter| match chosen {
         Some(ids) => services.configs.export_ids(&ids, form, writer),
         None => services.configs.export(&query, &visible, form, writer),
     };
@@ -89,8 +89,8 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
     })
 }
 
-fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::config(&call.params);
+fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
+    let name = names::raw_config_name(&call.params);
     validate_namespace(name.namespace.or(call.params.get("targetNamespaceId")))
 }
 
@@ -107,7 +107,7 @@ fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<Import
     call.services
         .configs
         .releases
-        .check_permission(&caller, everything, caller.routing.required_action())?;
+        .check_permission(&caller, everything, caller.release_options.required_action())?;
     let policy = call.params.get("policy").map(str::trim).unwrap_or_default();
     let policy = match policy {
         "" => ImportConflictPolicy::Abort,
@@ -135,22 +135,22 @@ enum EmptyImportReason {
     Manifest,
     Unreadable,
     Empty,
-    NotChosen,
+    NothingSelected,
 }
 
 /// The response if nothing could be imported or copied.
-fn empty_import_reply(dialect: Dialect, why: EmptyImportReason, data: Value) -> Reply {
-    let (code, message) = match (dialect, why) {
+fn empty_import_reply(dialect: Dialect, reason: EmptyImportReason, data: Value) -> Reply {
+    let (code, message) = match (dialect, reason) {
         (Dialect::V3, EmptyImportReason::NoNamespace) => (22_001, "namespace not exist"),
         (Dialect::V3, EmptyImportReason::Manifest) => (100_002, "Imported metadata is invalid"),
         (Dialect::V3, EmptyImportReason::Unreadable) => (100_004, "Failed to parse data"),
         (Dialect::V3, EmptyImportReason::Empty) => (100_005, "Imported file data is empty"),
-        (Dialect::V3, EmptyImportReason::NotChosen) => (100_006, "No configuration selected"),
+        (Dialect::V3, EmptyImportReason::NothingSelected) => (100_006, "No configuration selected"),
         (_, EmptyImportReason::NoNamespace) => (100_001, "目标 namespace 不存在"),
         (_, EmptyImportReason::Manifest) => (100_002, "导入的元数据非法"),
         (_, EmptyImportReason::Unreadable) => (100_004, "解析数据失败"),
         (_, EmptyImportReason::Empty) => (100_005, "导入的文件数据为空"),
-        (_, EmptyImportReason::NotChosen) => (100_006, "没有选择任何配置"),
+        (_, EmptyImportReason::NothingSelected) => (100_006, "没有选择任何配置"),
     };
     reply_with_code(dialect, code, message, data)
 }
@@ -211,7 +211,7 @@ fn add_unrecognized_files(data: &mut Value, names: &[String]) {
 
 /// Imports the configs of a file. With `dryRun=true`, only reports what would happen.
 pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let (target, dialect) = (parse_import_target(&call, namespace(&call)?)?, call.route.dialect);
+    let (target, dialect) = (parse_import_target(&call, requested_namespace(&call)?)?, call.route.dialect);
     let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
     let source: Box<dyn Source> = match (large, call.request.file()?) {
         (Some(upload), _) => Box::new(upload),
@@ -241,7 +241,7 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
                 add_unrecognized_files(&mut data, &unrecognized);
                 return Ok(empty_import_reply(dialect, EmptyImportReason::Empty, data));
             }
-            Err(error @ ArchiveError::NoZip(_)) => {
+            Err(error @ ArchiveError::InvalidZip(_)) => {
                 return none(EmptyImportReason::Unreadable, error.to_string());
             }
             Err(ArchiveError::Manifest(reason)) => return none(EmptyImportReason::Manifest, reason),
@@ -310,7 +310,7 @@ fn clone_namespaces<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a
 }
 
 /// Copies configs to a namespace.
-pub(super) fn clone(call: Call<'_>) -> Result<HandlerOutput> {
+pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let name = match call.route.path {
         path if path.starts_with("/v3/console/") => "targetNamespaceId",
         path if path.starts_with("/v3/") => "namespaceId",
@@ -324,9 +324,9 @@ pub(super) fn clone(call: Call<'_>) -> Result<HandlerOutput> {
             "the request body must be a JSON array of configs to clone: {error}"
         ))
     })?;
-    let none = |why| empty_import_reply(dialect, why, json!({"succCount": 0}));
+    let none = |reason| empty_import_reply(dialect, reason, json!({"succCount": 0}));
     if chosen.is_empty() {
-        return Ok(HandlerOutput::Ready(none(EmptyImportReason::NotChosen)));
+        return Ok(HandlerOutput::Ready(none(EmptyImportReason::NothingSelected)));
     }
     let chosen = chosen.into_iter().map(|one| {
         let group = one.target_group_name.clone().or(one.group.clone());

@@ -11,7 +11,7 @@ use crate::http::dialect::Dialect;
 use crate::http::form::NamespaceSpelling;
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::names;
-use crate::http::pages::{PageJson, page};
+use crate::http::pages::{PageJson, parse_page};
 use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, empty_to_null};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -26,7 +26,7 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v1/cs/configs"             ConfigReadOrList Log     V1Config get;
     Post "/v1/cs/configs"             ConfigWrite      Nothing V1Config publish;
-    Get  "/v1/cs/configs/catalog"     ConfigRead       Log     V1Config catalog;
+    Get  "/v1/cs/configs/catalog"     ConfigRead       Log     V1Config get_config_catalog;
     Get  "/v2/cs/config/searchDetail" ConfigList       Log     V2       search_by_content;
 };
 
@@ -41,9 +41,9 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     if call.params.get("show") == Some("all") {
         return get_config_details(&call);
     }
-    let key = call.config()?;
+    let key = call.config_key()?;
     if call.params.get("beta") == Some("true") {
-        let beta = call.services.configs.beta(&key);
+        let beta = call.services.configs.beta_version(&key);
         return call.reply(RestResult {
             code: 200,
             message: Some("query beta ok"),
@@ -73,7 +73,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
         return transfer::import(call);
     }
     if call.params.get("clone") == Some("true") {
-        return transfer::clone(call);
+        return transfer::clone_configs(call);
     }
     publishing::publish(call)
 }
@@ -90,7 +90,7 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
         "blur" => Pattern::blur,
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
-    let name = names::config(params);
+    let name = names::raw_config_name(params);
     let visible = call.visibility_filter(Kind::Config, Some(&NamespaceId::from(name.namespace)))?;
     // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     RawConfigName {
@@ -101,31 +101,31 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
     .check_characters()?;
     let data_id = name.data_id.ok_or(Error::missing_parameter("dataId"))?;
     let group = name.group.ok_or(Error::missing_parameter("group"))?;
-    let page = page(params, None)?;
+    let page = parse_page(params, None)?;
     let query = Query {
         namespace: NamespaceId::from(name.namespace),
         data_id: pattern(data_id),
         group: pattern(group),
         app_name: pattern(params.get("appName").unwrap_or_default()),
         tags: params
-            .elements("config_tags")
+            .list_elements("config_tags")
             .iter()
             .map(|tag| pattern(tag))
             .collect(),
-        kinds: params.elements("types"),
+        kinds: params.list_elements("types"),
         content: Pattern::contains(params.get("config_detail").unwrap_or_default()),
     };
     // The Java server uses four SQL statements, which select different columns.
     let (accurate, by_tags) = (mode == "accurate", !query.tags.is_empty());
-    let columns = Columns {
+    let columns = OptionalColumns {
         key: !accurate && !by_tags,
         kind: !(accurate && by_tags),
     };
     let spelling = params.namespace_spelling();
     let write = move |services: &Services, list: &mut ListResponseWriter| {
         let found = services.configs.search(&query, page, &visible);
-        list.reply(PageJson::lazy(&found, |entry| {
-            ItemJson::new(entry, columns, spelling)
+        list.reply(PageJson::with_lazy_items(&found, |entry| {
+            ConfigInfoJson::new(entry, columns, spelling)
         }))
     };
     call.run_with_read_permit(
@@ -136,23 +136,23 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
 
 fn get_config_details(call: &Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect, spelling) = (
-        call.config()?,
+        call.config_key()?,
         call.route.dialect,
         call.params.namespace_spelling(),
     );
     Ok(HandlerOutput::blocking(call.services, move |services| {
-        Ok(match super::reading::detail(services, &key)? {
+        Ok(match super::reading::read_config_details(services, &key)? {
             None => reply::reply(StatusCode::OK, None, ""),
-            Some(detail) => dialect.reply(DetailJson::new(&detail, spelling)),
+            Some(detail) => dialect.reply(ConfigAllInfoJson::new(&detail, spelling)),
         })
     }))
 }
 
 /// GET `/catalog`: all details of a config except its content.
-fn catalog(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, dialect) = (call.config()?, call.route.dialect);
+fn get_config_catalog(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, dialect) = (call.config_key()?, call.route.dialect);
     Ok(HandlerOutput::blocking(call.services, move |services| {
-        let detail = super::reading::detail(services, &key)?;
+        let detail = super::reading::read_config_details(services, &key)?;
         let data = detail.as_ref().map(ConfigAdvanceInfoJson::from);
         Ok(dialect.reply(RestResult::ok(data)))
     }))
@@ -160,7 +160,7 @@ fn catalog(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Optional columns of a list.
 #[derive(Clone, Copy, Debug)]
-struct Columns {
+struct OptionalColumns {
     /// If true, an empty encrypted data key is shown as an empty string, otherwise as null. One that is not empty is
     /// always shown.
     key: bool,
@@ -170,7 +170,7 @@ struct Columns {
 /// An item of a list (`ConfigInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ItemJson<'a> {
+struct ConfigInfoJson<'a> {
     id: String,
     data_id: &'a str,
     group: &'a str,
@@ -182,10 +182,10 @@ struct ItemJson<'a> {
     r#type: Option<&'static str>,
 }
 
-impl ItemJson<'_> {
-    fn new(entry: &Entry, columns: Columns, spelling: NamespaceSpelling) -> ItemJson<'_> {
+impl ConfigInfoJson<'_> {
+    fn new(entry: &Entry, columns: OptionalColumns, spelling: NamespaceSpelling) -> ConfigInfoJson<'_> {
         let key = &*entry.attributes.encrypted_data_key;
-        ItemJson {
+        ConfigInfoJson {
             id: entry.id.0.to_string(),
             data_id: entry.key.data_id(),
             group: entry.key.group(),
@@ -193,7 +193,7 @@ impl ItemJson<'_> {
             // As in Nacos, the MD5 is null in lists.
             md5: None,
             encrypted_data_key: (columns.key || !key.is_empty()).then_some(key),
-            tenant: spelling.of(&entry.key),
+            tenant: spelling.namespace_for(&entry.key),
             app_name: &entry.attributes.app_name,
             r#type: columns.kind.then_some(entry.attributes.kind.as_str()),
         }
@@ -203,7 +203,7 @@ impl ItemJson<'_> {
 /// All details of a config, in the Nacos format (`ConfigAllInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct DetailJson<'a> {
+struct ConfigAllInfoJson<'a> {
     id: String,
     data_id: &'a str,
     group: &'a str,
@@ -216,17 +216,17 @@ struct DetailJson<'a> {
     advance: ConfigAdvanceInfoJson<'a>,
 }
 
-impl<'a> DetailJson<'a> {
-    fn new(detail: &'a EntryWithAuthor, spelling: NamespaceSpelling) -> DetailJson<'a> {
+impl<'a> ConfigAllInfoJson<'a> {
+    fn new(detail: &'a EntryWithAuthor, spelling: NamespaceSpelling) -> ConfigAllInfoJson<'a> {
         let entry = &detail.entry;
-        DetailJson {
+        ConfigAllInfoJson {
             id: entry.id.0.to_string(),
             data_id: entry.key.data_id(),
             group: entry.key.group(),
             content: String::from_utf8_lossy(&entry.content),
             md5: entry.md5_hex.as_str(),
             encrypted_data_key: &entry.attributes.encrypted_data_key,
-            tenant: spelling.of(&entry.key),
+            tenant: spelling.namespace_for(&entry.key),
             app_name: &entry.attributes.app_name,
             advance: ConfigAdvanceInfoJson::from(detail),
         }
@@ -301,7 +301,7 @@ impl<'a> GrayJson<'a> {
             content: String::from_utf8_lossy(&gray.content),
             md5: gray.md5_hex.as_str(),
             encrypted_data_key: empty_to_null(&gray.attributes.encrypted_data_key),
-            tenant: spelling.of(&gray.key),
+            tenant: spelling.namespace_for(&gray.key),
             app_name: &gray.attributes.app_name,
             r#type: None,
             beta_ips: &gray.rule.expression,

@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET: the content of the version that the client sees.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    read(&call, call.config()?, ConfigRenderer::InJson(render_config))
+    read(&call, call.config_key()?, ConfigRenderer::InJson(render_config))
 }
 
 fn render_config(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
@@ -46,7 +46,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     ];
     for (name, text) in given {
         if text.is_none_or(|text| text.trim().is_empty()) {
-            names::config(params).check_characters()?;
+            names::raw_config_name(params).check_characters()?;
             return Err(Error::Missing { name, kind: "" });
         }
     }

@@ -14,7 +14,7 @@ use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::reply::Reply;
 use crate::http::reply::{self, TEXT, empty_to_null, with_result_code};
 use crate::http::routes::{Call, Route, rows};
@@ -28,15 +28,15 @@ use engine::shared_json::SharedJson;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get  "/v3/client/cs/config"               ConfigRead  Log     V3 read;
+    Get  "/v3/client/cs/config"               ConfigRead  Log     V3 get_for_client;
     Get  "/v3/admin/cs/config"                ConfigRead  Log     V3 get;
     Post "/v3/admin/cs/config"                ConfigWrite Nothing V3 publish;
-    Get  "/v3/admin/cs/config/beta"           ConfigRead  Log     V3 beta;
+    Get  "/v3/admin/cs/config/beta"           ConfigRead  Log     V3 get_beta;
     Get  "/v3/admin/cs/config/list"           ConfigList  Log     V3 list;
-    Get  "/v3/admin/cs/config/names"          ConfigList  Log     V3 names;
+    Get  "/v3/admin/cs/config/names"          ConfigList  Log     V3 list_names;
     Get  "/v3/console/cs/config"              ConfigRead  Log     V3 get;
     Post "/v3/console/cs/config"              ConfigWrite Nothing V3 publish;
-    Get  "/v3/console/cs/config/beta"         ConfigRead  Log     V3 beta;
+    Get  "/v3/console/cs/config/beta"         ConfigRead  Log     V3 get_beta;
     Get  "/v3/console/cs/config/list"         ConfigList  Log     V3 list;
     Get  "/v3/console/cs/config/searchDetail" ConfigList  Log     V3 list;
 };
@@ -80,7 +80,7 @@ impl<'a> From<&'a Entry> for ConfigBasicInfoJson<'a> {
     }
 }
 
-fn detail(detail: &EntryWithAuthor) -> Value {
+fn config_detail_json(detail: &EntryWithAuthor) -> Value {
     let entry = &detail.entry;
     let more = json!({
         "content": String::from_utf8_lossy(&entry.content),
@@ -101,9 +101,9 @@ fn detail(detail: &EntryWithAuthor) -> Value {
 
 /// GET: a config. If it does not exist, consoles get an empty response instead of an error.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, console) = (call.config()?, call.is_for_console());
-    call.reply_blocking(move |services| match super::reading::detail(services, &key)? {
-        Some(found) => Ok(detail(&found)),
+    let (key, console) = (call.config_key()?, call.is_for_console());
+    call.reply_blocking(move |services| match super::reading::read_config_details(services, &key)? {
+        Some(found) => Ok(config_detail_json(&found)),
         None if console => Ok(Value::Null),
         None => Err(Error::NotFound(
             "Config not exist, please publish Config first.".to_owned(),
@@ -113,7 +113,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST: publishes a config.
 pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
-    call.config()?;
+    call.config_key()?;
     if call
         .params
         .get("content")
@@ -136,10 +136,10 @@ pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/beta`: the beta version. Consoles also get the type of the stable version.
-fn beta(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, console) = (call.config()?, call.is_for_console());
+fn get_beta(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, console) = (call.config_key()?, call.is_for_console());
     call.reply_blocking(move |services| {
-        let Some(gray) = services.configs.beta(&key) else {
+        let Some(gray) = services.configs.beta_version(&key) else {
             return match console {
                 true => Ok(Value::Null),
                 false => Err(Error::NotFound("Config is not in beta.".to_owned())),
@@ -220,11 +220,11 @@ pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value 
 
 /// GET `/list`: configs by name, where `*` is a wildcard, and by content.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (query, page) = (query(&call.params)?, page_v3(&call.params)?);
+    let (query, page) = (parse_search_query(&call.params)?, parse_page_v3(&call.params)?);
     let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
     call.reply_with_list(move |services, list| {
         let found = services.configs.search(&query, page, &visible);
-        list.reply(PageJson::lazy(&found, |entry| {
+        list.reply(PageJson::with_lazy_items(&found, |entry| {
             ConfigBasicInfoJson::from(&**entry)
         }))
     })
@@ -233,9 +233,9 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/names`: group, Data ID, type and MD5 of each config that `/list` would return, as one array per line. With
 /// `attributes=true`, also all attributes. With `ignoreCase=true`, group and Data ID are matched case-insensitively.
 /// Intended for tools that list or compare all configs.
-fn names(call: Call<'_>) -> Result<HandlerOutput> {
-    let mut query = query(&call.params)?;
-    let name = names::config(&call.params);
+fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
+    let mut query = parse_search_query(&call.params)?;
+    let name = names::raw_config_name(&call.params);
     let (mut group, mut data_id) = (SearchPattern::default(), SearchPattern::default());
     if call.params.flag("ignoreCase")?.unwrap_or(false) {
         group = SearchPattern::exact(name.group.unwrap_or_default())?;
@@ -271,13 +271,13 @@ fn names(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn query(params: &Params<'_>) -> Result<Query> {
+fn parse_search_query(params: &Params<'_>) -> Result<Query> {
     let pattern = match params.get("search").unwrap_or("blur") {
         "accurate" => Pattern::accurate,
         "blur" => Pattern::blur,
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
-    let name = names::config(params);
+    let name = names::raw_config_name(params);
     // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     RawConfigName {
         namespace: name.namespace,
@@ -291,22 +291,22 @@ fn query(params: &Params<'_>) -> Result<Query> {
         group: pattern(name.group.unwrap_or_default()),
         app_name: pattern(text("appName")),
         tags: params
-            .elements("configTags")
+            .list_elements("configTags")
             .iter()
             .map(|tag| pattern(tag))
             .collect(),
-        kinds: params.elements("type"),
+        kinds: params.list_elements("type"),
         content: Pattern::blur(text("configDetail")),
     })
 }
 
 /// GET `/v3/client/cs/config`: the version of a config that the client sees.
-fn read(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = match call.config() {
+fn get_for_client(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = match call.config_key() {
         Ok(key) => key,
         // Only this route sends the error as text, as recorded from Nacos.
         Err(error @ Error::Missing { .. }) => {
-            let text = format!("caused: {};", api_code::v3(&error).data);
+            let text = format!("caused: {};", api_code::to_v3_error(&error).data);
             return Ok(HandlerOutput::Ready(reply::reply(
                 StatusCode::BAD_REQUEST,
                 Some(TEXT),

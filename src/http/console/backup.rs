@@ -39,7 +39,7 @@ fn backup(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn download(call: &Call<'_>, scope: BackupScope) -> HandlerOutput {
-    let (user, from) = (call.who.name(), guard::address(call.request));
+    let (user, from) = (call.identity.name(), guard::trusted_client_ip(call.request));
     tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
     let services = Arc::clone(call.services);
     HandlerOutput::deferred(async move { Ok(backup_file_reply(services, scope).await) })
@@ -47,15 +47,15 @@ fn download(call: &Call<'_>, scope: BackupScope) -> HandlerOutput {
 
 async fn backup_file_reply(services: Arc<Services>, scope: BackupScope) -> Reply {
     let is_current = services.operation.backups.is_node_up_to_date().await;
-    let made = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
+    let created = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!(
-        "attachment;filename=rnacos-{}-{made}.backup",
-        services.node.cluster_name()
+        "attachment;filename=rnacos-{}-{created}.backup",
+        services.node.short_cluster_id()
     );
-    let bytes_max = services.operation.backups.bytes_max();
+    let bytes_max = services.operation.backups.max_backup_bytes();
     let content = Content::from_writer(move |writer| {
-        let made = services.operation.backups.write(is_current, scope, writer);
-        made.inspect_err(|error| tracing::warn!(%error, "backup download was aborted"))
+        let created = services.operation.backups.write(is_current, scope, writer);
+        created.inspect_err(|error| tracing::warn!(%error, "backup download was aborted"))
     });
     let mut reply = Response::new(content);
     let headers = reply.headers_mut();
@@ -108,11 +108,11 @@ fn scheduled_backups(call: Call<'_>) -> Result<HandlerOutput> {
 fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
     let given = call.params.get("token").unwrap_or_default();
     if !call.services.operation.backups.is_valid_token(given) {
-        let why = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
+        let reason = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
         return Ok(HandlerOutput::Ready(reply::reply(
             StatusCode::INTERNAL_SERVER_ERROR,
             Some(TEXT),
-            why,
+            reason,
         )));
     }
     let scope = BackupScope {

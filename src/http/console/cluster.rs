@@ -12,24 +12,24 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/members" Operator      Nothing V3 members;
-    Delete "/v3/console/rnacos/members" OperatorWrite Nothing V3 remove;
+    Get    "/v3/console/rnacos/members" Operator      Nothing V3 list_members;
+    Delete "/v3/console/rnacos/members" OperatorWrite Nothing V3 remove_member;
     Post   "/v3/console/rnacos/leader"  OperatorWrite Nothing V3 transfer_leadership;
-    Get    "/v3/console/rnacos/trends"  Operator      Nothing V3 trends;
-    Get    "/v3/console/rnacos/clients" Operator      Nothing V3 clients;
+    Get    "/v3/console/rnacos/trends"  Operator      Nothing V3 get_load_trends;
+    Get    "/v3/console/rnacos/clients" Operator      Nothing V3 list_clients;
     Get    "/v3/console/rnacos/clients/busiest" Operator Nothing V3 busiest_clients;
 };
 
-fn members(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_members(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move { Ok(services.cluster.members().await) })
 }
 
 fn node_id_param(params: &Params<'_>) -> Result<u64> {
-    form::number(params.required("node")?, "long")
+    form::parse_numeric_param(params.required("node")?, "long")
 }
 
-fn remove(call: Call<'_>) -> Result<HandlerOutput> {
+fn remove_member(call: Call<'_>) -> Result<HandlerOutput> {
     let (node, services) = (node_id_param(&call.params)?, Arc::clone(call.services));
     call.await_and_reply_success(async move { services.cluster.remove_member(node).await }, true)
 }
@@ -43,7 +43,7 @@ fn transfer_leadership(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Load of the nodes during the last hour, or with `range=day` during the last day.
-fn trends(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_load_trends(call: Call<'_>) -> Result<HandlerOutput> {
     let day = match call.params.get("range") {
         None | Some("" | "hour") => false,
         Some("day") => true,
@@ -76,7 +76,7 @@ pub(super) struct ConnectionJson {
 
 /// Clients connected over gRPC to any node. With `part`, only those whose address, application, version or ID contains
 /// that substring.
-fn clients(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.get("part").map(str::trim).unwrap_or_default();
     let (part, services) = (part.to_owned(), Arc::clone(call.services));
     call.reply_async(async move {

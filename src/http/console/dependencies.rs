@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::cluster::ConnectionJson;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::page_v3;
+use crate::http::pages::parse_page_v3;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::processes::ClientProcess;
 use crate::service::dependencies::{CallerGroup, ServiceDependencies};
@@ -23,11 +23,11 @@ const CONNECTIONS_MAX: usize = 100;
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 service_dependencies;
-    Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 all_processes;
+    Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 list_processes;
 };
 
 fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let naming = call.visibility_filter(Kind::Naming, None)?;
     // A user who may not read any config still sees the services.
     let config = call
@@ -84,7 +84,7 @@ fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {
         called: found.called.iter().map(called_service_json).collect(),
         configs: found.configs.iter().map(Into::into).collect(),
         is_certain: found.is_certain,
-        silent: found.silent,
+        silent: found.unresponsive_nodes,
     }
 }
 
@@ -133,7 +133,7 @@ struct ProcessJson {
 
 /// A page of the clients connected over gRPC to any node, grouped into processes. `part` filters by
 /// substring, as in the client list. With `id`, only the process that has this connection.
-fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_processes(call: Call<'_>) -> Result<HandlerOutput> {
     let text = |name| {
         call.params
             .get(name)
@@ -141,7 +141,7 @@ fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
             .unwrap_or_default()
             .to_owned()
     };
-    let (part, id, page) = (text("part"), text("id"), page_v3(&call.params)?);
+    let (part, id, page) = (text("part"), text("id"), parse_page_v3(&call.params)?);
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let (mut all, silent) = services.clients.processes(&part).await;

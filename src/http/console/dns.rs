@@ -14,7 +14,7 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 name;
+    Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 get_dns_name;
 };
 
 /// The DNS name of a service. If DNS is disabled, there are only `reason` and `others`.
@@ -43,8 +43,8 @@ struct DnsNamesJson<'a> {
     shadowed_by: Option<ServiceKeyJson>,
 }
 
-fn name(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+fn get_dns_name(call: Call<'_>) -> Result<HandlerOutput> {
+    let service = call.service_key()?;
     let Some(dns) = &call.services.naming.dns else {
         return call.reply(ServiceDnsJson {
             names: None,
@@ -58,7 +58,7 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
         _ => None,
     };
     let visible = call.permissions().visibility_filter_or_empty(Kind::Naming);
-    let others = owner.into_iter().chain(&reach.rivals);
+    let others = owner.into_iter().chain(&reach.case_conflicts);
     let is_visible = |other: &&ServiceKey| visible.is_visible(&Resource::service(other));
     let others = others.filter(is_visible);
     call.reply(ServiceDnsJson {
@@ -74,8 +74,8 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn dns_name_error_reason(why: &DnsNameError) -> &'static str {
-    match why {
+fn dns_name_error_reason(reason: &DnsNameError) -> &'static str {
+    match reason {
         DnsNameError::Namespace => "namespace",
         DnsNameError::Characters => "characters",
         DnsNameError::Length => "length",

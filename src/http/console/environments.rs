@@ -6,7 +6,7 @@ use std::cell::Cell;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::environments::{
     ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
@@ -35,9 +35,9 @@ const COMPARISON_NAMES: [(&str, ContentComparison); 5] = [
 /// Compares the configs of several namespaces. `withText=true` adds the contents of configs that differ between
 /// namespaces.
 fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = page_v3(&call.params)?;
+    let page = parse_page_v3(&call.params)?;
     let with_text = call.params.flag("withText")?.unwrap_or(false);
-    let ids = call.params.elements("namespaces");
+    let ids = call.params.list_elements("namespaces");
     if ids.is_empty() {
         return Err(Error::missing_parameter("namespaces"));
     }
@@ -57,7 +57,7 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
         name: SearchPattern::substring(call.params.get("name").unwrap_or_default())?,
         is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
         without_ai: super::find::excludes_ai_configs(&call.params)?,
-        agreement: match call.params.get("state").unwrap_or_default() {
+        comparison: match call.params.get("state").unwrap_or_default() {
             "" => None,
             text => {
                 let known = COMPARISON_NAMES.iter().find(|(name, _)| *name == text);
@@ -80,7 +80,7 @@ fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
             missing: found.missing,
             unequal: found.unequal,
             unknown: found.unknown,
-            configs: PageJson::lazy(&found.page, |row| config_row_json(row, &room)),
+            configs: PageJson::with_lazy_items(&found.page, |row| config_row_json(row, &room)),
         })
     })
 }
@@ -135,7 +135,7 @@ struct EnvironmentCellJson<'a> {
 fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
     let agreement = row.comparison();
     let state = COMPARISON_NAMES.iter().find(|(_, one)| *one == agreement);
-    let key = row.first().map(|entry| &entry.key);
+    let key = row.first_config().map(|entry| &entry.key);
     let cells = row.cells.iter().map(|entry| {
         entry.as_ref().map(|entry| {
             let rest = room.get().checked_sub(entry.content.len());
@@ -156,7 +156,7 @@ fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> Environme
         group_name: key.map(|key| key.group()),
         data_id: key.map(|key| key.data_id()),
         state: state.map(|(name, _)| *name),
-        differs: row.differs(),
+        differs: row.has_different_content(),
         is_missing: agreement == ContentComparison::Missing,
         unreadable: &row.unreadable,
         cells: cells.collect(),

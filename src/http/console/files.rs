@@ -18,11 +18,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/"                    Open Nothing Plain index;
-    Get "/index.html"          Open Nothing Plain index;
-    Get "/assets/{key}"        Open Nothing Plain asset;
-    Get "/rnacos"              Open Nothing Plain index;
-    Get "/rnacos/assets/{key}" Open Nothing Plain asset;
+    Get "/"                    Open Nothing Plain serve_index;
+    Get "/index.html"          Open Nothing Plain serve_index;
+    Get "/assets/{key}"        Open Nothing Plain serve_asset;
+    Get "/rnacos"              Open Nothing Plain serve_index;
+    Get "/rnacos/assets/{key}" Open Nothing Plain serve_asset;
 };
 
 /// Content security policy: the page may only run its own scripts and contact its own server, and other sites cannot
@@ -41,7 +41,7 @@ pub(super) struct File {
     pub(super) gzipped: &'static [u8],
 }
 
-fn index(call: Call<'_>) -> Result<HandlerOutput> {
+fn serve_index(call: Call<'_>) -> Result<HandlerOutput> {
     // The page references its files by relative paths. From `/nacos`, they would be missing the prefix that a proxy
     // forwards.
     if call.request.uri.path() == "/nacos" {
@@ -56,7 +56,7 @@ fn index(call: Call<'_>) -> Result<HandlerOutput> {
     serve_file("index.html", &call.request.headers, "no-cache")
 }
 
-fn asset(call: Call<'_>) -> Result<HandlerOutput> {
+fn serve_asset(call: Call<'_>) -> Result<HandlerOutput> {
     let name = format!("assets/{}", call.request.last_segment()?);
     serve_file(
         &name,

@@ -12,11 +12,11 @@ use super::lost::PageWithLostServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, InstanceWithHealthJson};
-use crate::http::pages::{PageJson, page_v3, window};
+use crate::http::pages::{PageJson, parse_page_v3, page_range};
 use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::config::find::{Hit, Line, Order, Search};
+use crate::service::config::find::{ConfigSearchHit, Line, Order, ConfigSearchQuery};
 use crate::service::naming::find::{MachineFilter, MachineInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchPattern;
@@ -29,9 +29,9 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/ai"       Checked    Log      V3 search_ai_resources;
-    Get "/v3/console/rnacos/configs"  ConfigList Log      V3 configs;
-    Get "/v3/console/rnacos/services" NamingList Registry V3 services;
-    Get "/v3/console/rnacos/machines" NamingList Registry V3 machines;
+    Get "/v3/console/rnacos/configs"  ConfigList Log      V3 search_configs;
+    Get "/v3/console/rnacos/services" NamingList Registry V3 search_services;
+    Get "/v3/console/rnacos/machines" NamingList Registry V3 search_instances;
 };
 
 /// Maximum size of one config's content in search results, in bytes. The console scans each for passwords.
@@ -57,7 +57,7 @@ pub(super) fn excludes_ai_configs(params: &Params<'_>) -> Result<bool> {
     Ok(params.flag("withoutAi")?.unwrap_or(false))
 }
 
-pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<NamespaceId> {
+pub(super) fn namespaces_to_search(services: &Services, one: Option<NamespaceId>) -> Vec<NamespaceId> {
     match one {
         Some(one) => vec![one],
         None => services
@@ -71,17 +71,17 @@ pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<N
 
 /// Searches configs. `withText=true` adds the full content in which `content` was found, because a single line does not
 /// show whether it is part of a password.
-fn configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, page_v3(&call.params)?);
+fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let one = optional_namespace(params);
     let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
     let with_text = params.flag("withText")?.unwrap_or(false);
-    let search = Search {
+    let search = ConfigSearchQuery {
         name: SearchPattern::substring(&trimmed_param(params, "name"))?,
         content: SearchPattern::substring(&trimmed_param(params, "content"))?,
         group: trimmed_param(params, "groupName"),
         tag: trimmed_param(params, "tag"),
-        kinds: params.elements("type"),
+        kinds: params.list_elements("type"),
         without_ai: excludes_ai_configs(params)?,
         order: match &*trimmed_param(params, "order") {
             "" | "changed" => Order::Changed,
@@ -96,9 +96,9 @@ fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_with_list(move |services, list| {
         let found = services
             .configs
-            .find_configs(&namespaces(services, one), &search, page, &visible)?;
+            .find_configs(&namespaces_to_search(services, one), &search, page, &visible)?;
         let room = Cell::new(if with_text { TOTAL_CONTENT_BYTES_MAX } else { 0 });
-        list.reply(PageJson::lazy(&found, |hit| config_hit_json(hit, &room)))
+        list.reply(PageJson::with_lazy_items(&found, |hit| config_hit_json(hit, &room)))
     })
 }
 
@@ -127,7 +127,7 @@ pub(super) struct FoundConfigJson<'a> {
 }
 
 /// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
-fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
+fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundConfigJson<'a> {
     let (entry, key) = (&hit.entry, &hit.entry.key);
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(HIT_CONTENT_BYTES_MAX);
     let content = fits.then(|| {
@@ -145,7 +145,7 @@ fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> 
         description: entry.attributes.description.as_deref().unwrap_or_default(),
         user: &hit.user,
         modified_ms: entry.modified_ms,
-        variants: hit.variants,
+        variants: hit.gray_count,
         line: hit.line.as_ref(),
         content,
     }
@@ -153,7 +153,7 @@ fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> 
 
 /// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
 fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, page_v3(&call.params)?);
+    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let (one, name) = (
         optional_namespace(params),
         SearchPattern::substring(&trimmed_param(params, "name"))?,
@@ -179,13 +179,13 @@ fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_with_list(move |services, list| {
         let found = services
             .ai
-            .find(&namespaces(services, one), &kinds, &name, &visible);
+            .find(&namespaces_to_search(services, one), &kinds, &name, &visible);
         list.reply(PageJson::from(page.paginate(found)))
     })
 }
 
-fn services(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, page_v3(&call.params)?);
+fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
+    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let one = optional_namespace(params);
     let visible = call.visibility_filter(Kind::Naming, one.as_ref())?;
     let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
@@ -197,12 +197,12 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
         ignores_case: true,
     };
     call.reply_with_list(move |services, list| {
-        let namespaces = namespaces(services, one);
+        let namespaces = namespaces_to_search(services, one);
         let found = services
             .naming
             .registry
-            .search_services(&namespaces, &wanted, window(page), &visible);
-        let (troubled, instances, out) = (found.troubled, found.instances, found.out);
+            .search_services(&namespaces, &wanted, page_range(page), &visible);
+        let (troubled, instances, out) = (found.unhealthy, found.instances, found.offline);
         let found = Page::new(page, found.count, found.listed);
         let (lost, lost_count) =
             services
@@ -210,7 +210,7 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
                 .subscribers
                 .lost
                 .list_visible(&visible, &namespaces, wanted.name_predicate());
-        let found = PageJson::lazy(&found, |listed| service(services, listed));
+        let found = PageJson::with_lazy_items(&found, |listed| service_hit_json(services, listed));
         list.reply(SummaryJson {
             found: PageWithLostServices::new(found, &lost, lost_count, &configs),
             troubled,
@@ -257,23 +257,23 @@ pub(super) struct FoundServiceJson {
     lacks_dns_name: bool,
 }
 
-fn service(services: &Services, listed: &ListedService) -> FoundServiceJson {
+fn service_hit_json(services: &Services, listed: &ListedService) -> FoundServiceJson {
     let dns = services.naming.dns.as_ref();
     FoundServiceJson {
         key: (&listed.service).into(),
-        clusters: listed.tally.clusters,
-        instances: listed.tally.instances,
-        healthy: listed.tally.serving,
-        failing: listed.tally.unhealthy_online_count(),
-        out: listed.tally.out,
-        is_protected: listed.is_protected(),
+        clusters: listed.counts.clusters,
+        instances: listed.counts.instances,
+        healthy: listed.counts.serving,
+        failing: listed.counts.unhealthy_online_count(),
+        out: listed.counts.offline,
+        is_protected: listed.is_protect_threshold_reached(),
         lacks_dns_name: dns.is_some_and(|dns| dns.has_no_dns_name(&listed.service)),
     }
 }
 
 /// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
 /// instances that were taken offline; the address is then optional.
-fn machines(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let address = trimmed_param(&call.params, "address");
     let only_out = call.params.flag("out")?.unwrap_or(false);
     if address.is_empty() && !only_out {
@@ -308,20 +308,20 @@ fn machines(call: Call<'_>) -> Result<HandlerOutput> {
             .iter()
             .zip(&health)
             .map(|(found, report)| InstanceWithHealthJson {
-                instance: instance(found, site.as_deref()),
+                instance: instance_hit_json(found, site.as_deref()),
                 health: HealthJson::new(report, now_ms),
             });
         list.reply(LazyList(shown))
     });
     match listing? {
-        HandlerOutput::Later(listing) if is_partial => Ok(HandlerOutput::deferred(async move {
+        HandlerOutput::Pending(listing) if is_partial => Ok(HandlerOutput::deferred(async move {
             let mut reply = listing.await?;
             let warning = "only services that you have permission to read are included; the host may have instances in other \
                  namespaces or groups";
             crate::http::reply::add_warning_header(reply.headers_mut(), warning);
             Ok(reply)
         })),
-        answer => Ok(answer),
+        response => Ok(response),
     }
 }
 
@@ -348,7 +348,7 @@ pub(super) struct FoundInstanceJson<'a> {
     taken_out: bool,
 }
 
-fn instance<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
+fn instance_hit_json<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
     FoundInstanceJson {
         namespace_id: found.service.namespace_id().as_public_str().to_owned(),
         group_name: found.service.group(),
@@ -356,14 +356,14 @@ fn instance<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInsta
         ip: &found.endpoint.ip,
         port: found.endpoint.port,
         cluster_name: &found.endpoint.cluster,
-        healthy: found.seen.healthy,
-        enabled: found.seen.instance.enabled,
-        weight: found.seen.instance.weight,
-        ephemeral: found.seen.ephemeral,
-        site: site.filter(|_| found.seen.is_copy),
-        metadata: found.seen.instance.metadata.iter().collect(),
-        others: found.others,
+        healthy: found.view.healthy,
+        enabled: found.view.instance.enabled,
+        weight: found.view.instance.weight,
+        ephemeral: found.view.ephemeral,
+        site: site.filter(|_| found.view.is_copy),
+        metadata: found.view.instance.metadata.iter().collect(),
+        others: found.available_elsewhere,
         until_ms: found.until_ms,
-        taken_out: found.is_taken_out,
+        taken_out: found.is_offline,
     }
 }

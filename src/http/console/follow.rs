@@ -41,7 +41,7 @@ fn get_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
         let base = services.migration.follow.sync_base()?;
         Ok(Vec::from_iter(
             base.iter()
-                .map(|it| Row::new(&it.about, Some(it.agreed), it.registry)),
+                .map(|it| Row::new(&it.key, Some(it.md5s), it.registry)),
         ))
     })
 }
@@ -55,9 +55,9 @@ fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
         )));
     }
     let invalid =
-        |why: &dyn std::fmt::Display| Error::Invalid(format!("invalid list of sync base entries: {why}"));
+        |reason: &dyn std::fmt::Display| Error::Invalid(format!("invalid list of sync base entries: {reason}"));
     let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
-    let entries = rows.iter().map(|row| row.parse().map_err(|why| invalid(&why)));
+    let entries = rows.iter().map(|row| row.parse().map_err(|reason| invalid(&reason)));
     let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
     call.await_and_reply_success(
         async move { services.migration.follow.store_base(entries).await },
@@ -87,13 +87,13 @@ fn merge_sync_bases(call: Call<'_>) -> Result<HandlerOutput> {
 /// Previews the initial writes of [`start_sync`] with the same parameters.
 fn preview_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let (task, options) = parse_sync_task(&call)?;
-    let parts = Arc::clone(&call.services.migration.follower);
+    let parts = Arc::clone(&call.services.migration.sync_dependencies);
     call.reply_async(parts.preview(task, options))
 }
 
 fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let (task, options) = parse_sync_task(&call)?;
-    let (parts, caller) = (Arc::clone(&call.services.migration.follower), call.caller());
+    let (parts, caller) = (Arc::clone(&call.services.migration.sync_dependencies), call.caller());
     call.await_and_reply_success(
         async move { parts.start_sync(task, options, &caller).await },
         true,
@@ -112,12 +112,12 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     if url.is_empty() {
         return Err(Error::missing_parameter("url"));
     }
-    let decides = match given("configs") {
-        "" | "theirs" => Side::Theirs,
-        "ours" => Side::Ours,
+    let conflict_winner = match given("configs") {
+        "" | "theirs" => Side::Remote,
+        "ours" => Side::Local,
         other => {
-            let why = format!("invalid value {other:?} for configs: expected `theirs` or `ours`");
-            return Err(Error::Invalid(why));
+            let reason = format!("invalid value {other:?} for configs: expected `theirs` or `ours`");
+            return Err(Error::Invalid(reason));
         }
     };
     let namespaces = given("namespaces").split(',').map(str::trim);
@@ -132,7 +132,7 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
         user: either("remoteUser", "username").trim().into(),
         password: either("remotePassword", "password").into(),
         decrypts: call.params.flag("decrypt")?.unwrap_or(false),
-        decides,
+        conflict_winner,
         namespaces: namespaces
             .filter(|id| !id.is_empty())
             .map(NamespaceId::new)
@@ -162,7 +162,7 @@ fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
                 "pause" => follow.set_phase(SyncPhase::Paused, &caller).await,
                 "resume" => follow.set_phase(SyncPhase::Running, &caller).await,
                 "confirm" => follow.confirm_removals(&caller).await,
-                "dismiss" => follow.dismiss_overwritten().await,
+                "dismiss" => follow.dismiss_conflicts().await,
                 other => Err(Error::Invalid(format!(
                     "invalid action {other:?}: expected `pause`, `resume`, `confirm` or `dismiss`"
                 ))),

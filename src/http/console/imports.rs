@@ -6,7 +6,7 @@ use std::sync::Arc;
 use client::Credentials;
 use migration::batcher::ImportFilter;
 use migration::item::Item;
-use migration::live_server::Kind;
+use migration::live_server::SourceProduct;
 use migration::notice::Topic;
 use serde::Serialize;
 
@@ -19,7 +19,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/console/rnacos/import"     Users Leader V3 import;
-    Get    "/v3/console/rnacos/import/job" Users Log V3 job;
+    Get    "/v3/console/rnacos/import/job" Users Log V3 get_import_job;
     Post   "/v3/console/rnacos/import/job" Users Leader V3 start_import;
     Delete "/v3/console/rnacos/import/job" Users Log V3 cancel;
 };
@@ -46,7 +46,7 @@ pub(super) struct ImportResultsJson {
 /// default) or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the configs;
 /// `source` is the address of the registry for which a sync base is recorded.
 fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let options = options(
+    let options = parse_import_options(
         &call,
         call.params.get("message").unwrap_or_default(),
         call.params.get("source"),
@@ -60,24 +60,24 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
             Error::Invalid(format!("the request body must be a JSON array of items: {error}"))
         })?;
         if items.len() > ITEMS_MAX {
-            let why = format!(
+            let reason = format!(
                 "{} items exceed the limit of {ITEMS_MAX}: send them in batches",
                 items.len()
             );
-            return Err(Error::Invalid(why));
+            return Err(Error::Invalid(reason));
         }
         let results = services.migration.importer.import(items, &options).await?;
         let (importer, follow) = (&services.migration.importer, &services.migration.follow);
         Ok(ImportResultsJson {
             results,
-            met: importer.satisfied_topics(),
+            met: importer.suppressed_warning_topics(),
             stores_base: follow.supports_sync_base(),
         })
     })
 }
 
 /// Parses the import options from the parameters `policy`, `ignoreBase` and `dryRun`.
-fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<ImportOptions> {
+fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<ImportOptions> {
     let overwrites = match call.params.get("policy").map(str::trim).unwrap_or_default() {
         "" | "SKIP" => false,
         "OVERWRITE" => true,
@@ -88,7 +88,7 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
         }
     };
     let caller = call.caller_with_release_options()?;
-    if caller.routing.proposal.is_some() {
+    if caller.release_options.proposal.is_some() {
         return Err(Error::Invalid(
             "a proposal cannot contain users or services: import into another namespace, then open a proposal to \
              promote it"
@@ -103,12 +103,12 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
             .map(RegistryId::from_address),
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
         caller,
-        foreseen: Arc::default(),
+        dry_run_accounts: Arc::default(),
     })
 }
 
 /// The running or most recent import on any node of the cluster; `null` if there was none.
-fn job(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_import_job(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move { Ok(services.migration.imports.status().await) })
 }
@@ -117,12 +117,12 @@ fn job(call: Call<'_>) -> Result<HandlerOutput> {
 /// r-nacos transfer file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as `remoteToken`;
 /// comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
 fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
-    let source = source(&call)?;
+    let source = parse_import_source(&call)?;
     let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
     let wanted = ImportFilter::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
     let wanted = wanted.with_decryption(call.params.flag("decrypt")?.unwrap_or(false));
-    let options = options(&call, &format!("from {source}"), Some(&source.to_string()))?;
+    let options = parse_import_options(&call, &format!("from {source}"), Some(&source.to_string()))?;
     let services = Arc::clone(call.services);
     let started = async move {
         services
@@ -134,19 +134,19 @@ fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(started, true)
 }
 
-fn source(call: &Call<'_>) -> Result<ImportSource> {
+fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let kind = match given("from") {
-        "nacos" => Kind::Nacos,
-        "r-nacos" => Kind::RNacos,
+        "nacos" => SourceProduct::Nacos,
+        "r-nacos" => SourceProduct::RNacos,
         "" => return Err(Error::missing_parameter("from")),
         other => {
-            let why = format!("invalid value {other:?} for from: expected `nacos` or `r-nacos`");
-            return Err(Error::Invalid(why));
+            let reason = format!("invalid value {other:?} for from: expected `nacos` or `r-nacos`");
+            return Err(Error::Invalid(reason));
         }
     };
     let url = given("url");
-    if url.is_empty() && kind == Kind::RNacos {
+    if url.is_empty() && kind == SourceProduct::RNacos {
         let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
         match (large, call.request.file()?) {
             (Some(upload), _) => return Ok(ImportSource::from_file(upload)),
@@ -158,8 +158,8 @@ fn source(call: &Call<'_>) -> Result<ImportSource> {
         return Err(Error::missing_parameter("url"));
     }
     if url.len() > URL_BYTES_MAX {
-        let why = format!("the URL is longer than {URL_BYTES_MAX} bytes");
-        return Err(Error::Invalid(why));
+        let reason = format!("the URL is longer than {URL_BYTES_MAX} bytes");
+        return Err(Error::Invalid(reason));
     }
     let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
     let source = match (given("remoteToken"), given("remoteUser")) {
@@ -167,7 +167,7 @@ fn source(call: &Call<'_>) -> Result<ImportSource> {
         ("", user) => {
             ImportSource::from_server(url, Credentials::Password(user.to_owned(), vec![password]), kind)
         }
-        (token, _) if kind == Kind::RNacos => ImportSource::from_backup_endpoint(url, token.to_owned()),
+        (token, _) if kind == SourceProduct::RNacos => ImportSource::from_backup_endpoint(url, token.to_owned()),
         (token, _) => ImportSource::from_server(url, Credentials::Token(token.to_owned()), kind),
     };
     source.map_err(|error| Error::Invalid(error.to_string()))

@@ -68,7 +68,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, caller, dialect) = (Arc::clone(call.services), call.caller(), call.route.dialect);
     Ok(HandlerOutput::deferred(async move {
         let limits = &services.clients.limits;
-        let warning = limits.warning(&limit);
+        let warning = limits.user_warning(&limit);
         let number = limits.add(limit, &caller).await?;
         let mut reply = dialect.reply(CreatedLimitJson { number });
         if let Some(warning) = warning {
@@ -79,7 +79,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = form::number(call.params.required("number")?, "int")?;
+    let number = form::parse_numeric_param(call.params.required("number")?, "int")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.clients.limits.remove(number, &caller).await },

@@ -116,9 +116,9 @@ fn service_loss_json(loss: &ServiceLoss, configs: &VisibilityFilter) -> LossJson
 
 /// Dismisses the alert for a lost service after a user has acknowledged it.
 fn dismiss_lost_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, services) = (call.service()?, Arc::clone(call.services));
+    let (service, services) = (call.service_key()?, Arc::clone(call.services));
     let dismissed = async move {
-        services.naming.subscribers.dismiss_lost(&service).await;
+        services.naming.subscribers.dismiss_lost_service(&service).await;
         Ok(())
     };
     call.await_and_reply_success(dismissed, "ok")

@@ -19,21 +19,21 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let rights = call.permissions();
-    call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
+    let permissions = call.permissions();
+    call.reply_blocking(move |services| Ok(services.namespace_settings(&permissions)))
 }
 
 /// Changes the settings of a namespace. `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON
 /// lists of config keys to add to or remove from the expected differences between namespaces.
 fn update_namespace_settings(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let name = names::config(params);
+    let name = names::raw_config_name(params);
     name.check_characters()?;
     let namespace = NamespaceId::from(name.namespace);
     let change = SettingsChange {
-        colour: params.get("colour").map(colour).transpose()?,
-        allowed: keys(params, "allow")?,
-        forbidden: keys(params, "forbid")?,
+        colour: params.get("colour").map(parse_colour).transpose()?,
+        allowed: parse_key_list(params, "allow")?,
+        forbidden: parse_key_list(params, "forbid")?,
     };
     if ["colour", "allow", "forbid"]
         .into_iter()
@@ -50,7 +50,7 @@ fn update_namespace_settings(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(changed, true)
 }
 
-fn colour(name: &str) -> Result<Option<Colour>> {
+fn parse_colour(name: &str) -> Result<Option<Colour>> {
     let given = (!name.is_empty()).then(|| serde_json::from_value(name.into()));
     given.transpose().map_err(|_unknown| {
         Error::Invalid(format!(
@@ -59,7 +59,7 @@ fn colour(name: &str) -> Result<Option<Colour>> {
     })
 }
 
-fn keys(params: &Params<'_>, name: &str) -> Result<BTreeSet<String>> {
+fn parse_key_list(params: &Params<'_>, name: &str) -> Result<BTreeSet<String>> {
     serde_json::from_str(params.get(name).unwrap_or("[]"))
         .map_err(|error| Error::Invalid(format!("{name} must be a JSON array: {error}")))
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::find::{excludes_ai_configs, namespaces, optional_namespace};
+use super::find::{excludes_ai_configs, namespaces_to_search, optional_namespace};
 use super::keys::ConfigKeyJson;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pages::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::preview::ConfigDifference;
 use domain::access::{Action, Kind, Resource};
@@ -21,11 +21,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 listeners;
+    Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 list_listeners;
     Post "/v3/admin/cs/config/rights"           Checked    Log     V3 denied_writes;
     Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;
     Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 list_deleted_configs;
-    Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 listeners;
+    Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 list_listeners;
     Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify_outdated_listeners;
     Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 matching_gray_clients;
     Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 config_permissions;
@@ -37,7 +37,7 @@ fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a 
 }
 
 fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = page_v3(&call.params)?;
+    let page = parse_page_v3(&call.params)?;
     let from = NamespaceId::from(Some(required_param(&call.params, "from")?));
     let to = NamespaceId::from(Some(required_param(&call.params, "to")?));
     let (seen_from, seen_to) = (
@@ -51,7 +51,7 @@ fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
         let differing = page.paginate(all);
         list.reply(NamespaceDiffJson {
             equal,
-            differing: PageJson::lazy(&differing, diff_json),
+            differing: PageJson::with_lazy_items(&differing, diff_json),
         })
     })
 }
@@ -104,7 +104,7 @@ fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
 }
 
 fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let (page, one) = (page_v3(&call.params)?, optional_namespace(&call.params));
+    let (page, one) = (parse_page_v3(&call.params)?, optional_namespace(&call.params));
     let (visible, without_ai) = (
         call.visibility_filter(Kind::Config, one.as_ref())?,
         excludes_ai_configs(&call.params)?,
@@ -112,10 +112,10 @@ fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_with_list(move |services, list| {
         let mut all = services
             .configs
-            .deleted_configs(&namespaces(services, one), &visible)?;
+            .deleted_configs(&namespaces_to_search(services, one), &visible)?;
         all.retain(|row| !(without_ai && is_internal_ai_config(row.key.group(), &row.attributes)));
         let deleted = page.paginate(all);
-        list.reply(PageJson::lazy(&deleted, deleted_config_json))
+        list.reply(PageJson::with_lazy_items(&deleted, deleted_config_json))
     })
 }
 
@@ -140,8 +140,8 @@ fn deleted_config_json(row: &ConfigHistoryRow) -> DeletedConfigJson<'_> {
 
 /// Clients that listen to a config, and whether they have the newest version. Lists up to `first` of them, outdated
 /// ones first.
-fn listeners(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+fn list_listeners(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
     let services = Arc::clone(call.services);
     call.reply_async(async move {
@@ -162,7 +162,7 @@ pub(super) struct NotifiedListenersJson {
 
 /// Resends the change notification to clients that do not have the latest version.
 fn notify_outdated_listeners(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let count = services.configs.listeners.notify_outdated_listeners(&key).await;
@@ -183,12 +183,12 @@ pub(super) struct ConfigPermissionsJson {
 
 /// The user's permissions on a config, other than read.
 fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let write = call
         .check_permission(&Resource::config(&key), Action::Write)
         .is_ok();
     let proposals = &call.services.proposals;
-    let emergency = proposals.can_bypass_approval(&call.who);
+    let emergency = proposals.can_bypass_approval(&call.identity);
     call.reply(ConfigPermissionsJson {
         write,
         approvals: proposals.required_approvals(&key),
@@ -209,18 +209,18 @@ fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
                 "configs must be a JSON array of groups and Data IDs: {error}"
             ))
         })?;
-    let mut refused = named;
-    refused.retain(|(group, data_id)| {
+    let mut rejected = named;
+    rejected.retain(|(group, data_id)| {
         let key = ConfigKey::new(&namespace, group, data_id);
         call.check_permission(&Resource::config(&key), Action::Write)
             .is_err()
     });
-    call.reply(refused)
+    call.reply(rejected)
 }
 
 /// Clients that a gray version with this rule would reach.
 fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let kind = required_param(&call.params, "grayType")?.to_owned();
     let of_nacos = required_param(&call.params, "grayMatchRuleExp");
     let expression = of_nacos

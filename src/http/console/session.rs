@@ -15,7 +15,7 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/session" Open Nothing V3 session;
+    Get    "/v3/console/rnacos/session" Open Nothing V3 get_session;
     Delete "/v3/console/rnacos/session" Open Nothing V3 logout;
 };
 
@@ -52,9 +52,9 @@ pub(super) struct SessionJson<'a> {
 
 /// The console user with their permissions, and whether a login or a first administrator is required. With
 /// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
-fn session(call: Call<'_>) -> Result<HandlerOutput> {
-    let token = cookie::token(call.services, call.request).map(str::to_owned);
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
+fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
+    let token = cookie::session_token(call.services, call.request).map(str::to_owned);
+    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
     let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
@@ -74,7 +74,7 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
             who = access.identify(&credentials, from).await;
         }
         let who = who.unwrap_or_default();
-        let user = (who != Identity::Nobody).then(|| who.name().to_owned());
+        let user = (who != Identity::Anonymous).then(|| who.name().to_owned());
         let needs_login = access.requires_auth(ApiArea::Access);
         let is_administrator = !needs_login
             || access
@@ -84,7 +84,7 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
         let session = SessionJson {
             user,
             is_administrator,
-            needs_login: needs_login && who == Identity::Nobody,
+            needs_login: needs_login && who == Identity::Anonymous,
             needs_setup: access.needs_first_administrator(),
             outsider: access.no_role_notice(&who).filter(|_| needs_login),
             company_is_silent: access.ldap_failure().is_some(),
@@ -92,7 +92,7 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
             logins_required: access.requires_auth(ApiArea::Applications),
             version: env!("CARGO_PKG_VERSION"),
             node: node.id(),
-            cluster: node.cluster_name(),
+            cluster: node.short_cluster_id(),
             health_checks: services.naming.registry.health_checks().to_string(),
             permissions: (!is_administrator).then(|| access.permission_rules(&who)),
             cluster_name: node.cluster.title.as_deref(),
@@ -111,13 +111,13 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Logs out.
 fn logout(call: Call<'_>) -> Result<HandlerOutput> {
-    let token = cookie::token(call.services, call.request).map(str::to_owned);
+    let token = cookie::session_token(call.services, call.request).map(str::to_owned);
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
     Ok(HandlerOutput::deferred(async move {
         if let Some(token) = token {
             services
                 .access
-                .cluster_wide(&services.cluster.others)
+                .cluster_wide(&services.cluster.peers)
                 .log_out(&token)
                 .await;
         }

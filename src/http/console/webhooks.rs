@@ -14,24 +14,24 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/webhooks"        Operator      Log V3 list;
     Post   "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 add;
-    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 change;
+    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 update_webhook;
     Delete "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 remove;
-    Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 deliveries;
+    Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 list_deliveries;
     Post   "/v3/console/rnacos/webhooks/resume" OperatorWrite Leader V3 resume;
-    Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 test;
+    Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 send_test_message;
 };
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.operation.webhooks.all())
 }
 
-fn deliveries(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_deliveries(call: Call<'_>) -> Result<HandlerOutput> {
     let (number, services) = (webhook_number(&call.params)?, Arc::clone(call.services));
     call.reply_async(async move { services.operation.webhooks.deliveries(number).await })
 }
 
 fn webhook_number(params: &Params<'_>) -> Result<u32> {
-    form::number(params.required("number")?, "int")
+    form::parse_numeric_param(params.required("number")?, "int")
 }
 
 /// Parameters: `name`, `url`, `secret`, `form` (`plain`, `dingtalk`, `feishu`, `wecom` or `slack`), `language` (`en`
@@ -57,10 +57,10 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
         name: text("name"),
         url: text("url"),
         secret: text("secret"),
-        form: form.transpose()?,
+        format: form.transpose()?,
         language: language.transpose()?,
         filter: filter.transpose()?,
-        is_on: params.flag("on")?,
+        is_enabled: params.flag("on")?,
     })
 }
 
@@ -83,7 +83,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn change(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_webhook(call: Call<'_>) -> Result<HandlerOutput> {
     let (number, change) = (
         webhook_number(&call.params)?,
         requested_hook_change(&call.params)?,
@@ -116,7 +116,7 @@ fn resume(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Sends a test message and returns the receiver's response.
-fn test(call: Call<'_>) -> Result<HandlerOutput> {
+fn send_test_message(call: Call<'_>) -> Result<HandlerOutput> {
     let number = webhook_number(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_async(async move { services.operation.webhooks.send_test_message(number).await })

@@ -3,7 +3,7 @@
 
 use memchr::memmem;
 
-use super::{FILE_PART_NAME, Part, end_of_line, parameter};
+use super::{FILE_PART_NAME, Part, bytes_after_boundary, header_parameter};
 use crate::http::form::FormError;
 
 /// Maximum lookahead after a possible delimiter that is needed to confirm it: two dashes, or a few spaces and a line
@@ -26,7 +26,7 @@ enum BodySection {
 pub(in crate::http) struct FileExtractor {
     /// A line break, two dashes and the boundary.
     delimiter: Vec<u8>,
-    place: BodySection,
+    section: BodySection,
     /// Received bytes that were not processed yet.
     pending: Vec<u8>,
     /// The body without its file.
@@ -39,10 +39,10 @@ impl FileExtractor {
     /// # Errors
     /// The header contains no boundary.
     pub(in crate::http) fn new(content_type: &[u8]) -> Result<FileExtractor, FormError> {
-        let boundary = parameter(content_type, b"boundary").filter(|boundary| !boundary.is_empty());
+        let boundary = header_parameter(content_type, b"boundary").filter(|boundary| !boundary.is_empty());
         Ok(FileExtractor {
             delimiter: [b"\r\n--", boundary.ok_or(FormError::NoBoundary)?.as_ref()].concat(),
-            place: BodySection::Headers,
+            section: BodySection::Headers,
             pending: Vec::new(),
             rest: Vec::new(),
         })
@@ -65,7 +65,7 @@ impl FileExtractor {
 
     /// The body without its file.
     pub(in crate::http) fn finish(mut self, file: &mut Vec<u8>) -> Vec<u8> {
-        match self.place {
+        match self.section {
             // The body is incomplete. The parser of the rest will notice that its end is missing.
             BodySection::File => file.append(&mut self.pending),
             BodySection::Headers | BodySection::Field => self.rest.append(&mut self.pending),
@@ -75,7 +75,7 @@ impl FileExtractor {
 
     /// Advances the parser by one step. Returns true if more progress may be possible.
     fn step(&mut self, file: &mut Vec<u8>) -> Result<bool, FormError> {
-        if self.place == BodySection::Headers {
+        if self.section == BodySection::Headers {
             let Some(end) = memmem::find(&self.pending, b"\r\n\r\n") else {
                 return Ok(false);
             };
@@ -84,7 +84,7 @@ impl FileExtractor {
                 headers: headers.get(..end).unwrap_or_default(),
                 value: &[],
             };
-            self.place = if part.name()? == FILE_PART_NAME {
+            self.section = if part.name()? == FILE_PART_NAME {
                 BodySection::File
             } else {
                 BodySection::Field
@@ -96,7 +96,7 @@ impl FileExtractor {
         let kept = self.delimiter.len() + DELIMITER_LOOKAHEAD;
         let (value, is_end) = match found {
             Some(at) if self.pending.len() < at + kept && !self.is_delimiter_complete(at) => (at, false),
-            Some(at) => match end_of_line(&self.pending[at + self.delimiter.len()..]) {
+            Some(at) => match bytes_after_boundary(&self.pending[at + self.delimiter.len()..]) {
                 Some(_) => (at, true),
                 // A line of the value that only begins like a delimiter.
                 None => (at + 1, false),
@@ -104,14 +104,14 @@ impl FileExtractor {
             None => (self.pending.len().saturating_sub(kept), false),
         };
         let value: Vec<u8> = self.pending.drain(..value).collect();
-        match self.place {
+        match self.section {
             BodySection::File => file.extend_from_slice(&value),
             BodySection::Headers | BodySection::Field => self.rest.extend_from_slice(&value),
         }
         if is_end {
             let delimiter = self.pending.drain(..self.delimiter.len());
             self.rest.extend(delimiter);
-            self.place = BodySection::Headers;
+            self.section = BodySection::Headers;
         }
         Ok(is_end || (found.is_some() && !value.is_empty()))
     }
@@ -132,7 +132,7 @@ mod tests {
 
     const TEST_CONTENT_TYPE: &[u8] = b"multipart/form-data; boundary=xyz";
 
-    fn body(file: &[u8]) -> Vec<u8> {
+    fn multipart_body(file: &[u8]) -> Vec<u8> {
         let mut body = b"--xyz\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\nSKIP\r\n--xyz\r\n\
             Content-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\nContent-Type: application/zip\r\n\r\n"
             .to_vec();
@@ -154,7 +154,7 @@ mod tests {
             &[b'-'; 200],
         ];
         for file in files {
-            let body = body(file);
+            let body = multipart_body(file);
             for size in 1..body.len() {
                 let mut cutter = FileExtractor::new(TEST_CONTENT_TYPE).expect("a boundary");
                 let mut found = Vec::new();
@@ -178,7 +178,7 @@ mod tests {
         let mut cutter = FileExtractor::new(TEST_CONTENT_TYPE).expect("a boundary");
         let mut found = Vec::new();
         let long = vec![b'\r'; 1 << 20];
-        for piece in body(&long).chunks(10_000) {
+        for piece in multipart_body(&long).chunks(10_000) {
             cutter.push(piece, &mut found).expect("parts with names");
             assert!(cutter.buffered_bytes() < 12_000, "{}", cutter.buffered_bytes());
         }

@@ -4,7 +4,7 @@ use super::*;
 
 type Fields = Result<Vec<(String, String)>, FormError>;
 
-fn fields(content_type: &str, body: &[u8]) -> Fields {
+fn parse_fields(content_type: &str, body: &[u8]) -> Fields {
     let parts = MultipartFields::new(content_type.as_bytes(), body)?;
     parts
         .map(|part| part.map(|(name, value)| (name.into_owned(), value.into_owned())))
@@ -24,7 +24,7 @@ fn bodies_of_common_clients_are_parsed() {
         filename=\"a;b \\\"c\\\".yaml\"\r\nContent-Type: application/octet-stream\r\n\r\nk: v\r\n\r\n--- \r\n名: 值\n\r\n\
         --------------------------d74496d66958873e--\r\n";
     assert_eq!(
-        fields(
+        parse_fields(
             "multipart/form-data; boundary=------------------------d74496d66958873e",
             curl.as_bytes()
         ),
@@ -33,27 +33,27 @@ fn bodies_of_common_clients_are_parsed() {
     let power_shell = "--5b1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Disposition: form-data; name=group\
         \r\n\r\ng\r\n--5b1 \t\r\ncontent-disposition:form-data;filename=x;name=content\r\n\r\n\r\n--5b1--\r\n";
     assert_eq!(
-        fields("Multipart/Form-Data; boundary=\"5b1\"", power_shell.as_bytes()),
+        parse_fields("Multipart/Form-Data; boundary=\"5b1\"", power_shell.as_bytes()),
         expected_fields(&[("group", "g"), ("content", "")])
     );
     let preamble = "This is a multipart message.\r\n--b\r\nContent-Disposition: form-data; name=\"a\\\\\\\"\"\r\n\r\n\
         1\r\n--bc\r\n--b--and an epilogue\r\n--b\r\n";
     assert_eq!(
-        fields(
+        parse_fields(
             "multipart/form-data; charset=UTF-8; boundary=b",
             preamble.as_bytes()
         ),
         expected_fields(&[("a\\\"", "1\r\n--bc")])
     );
     assert_eq!(
-        fields("multipart/form-data; boundary=b", b"--b--\r\n"),
+        parse_fields("multipart/form-data; boundary=b", b"--b--\r\n"),
         expected_fields(&[])
     );
 }
 
 fn parse_single_part(headers: &str, value: &[u8]) -> Fields {
     let head = format!("--b\r\nContent-Disposition: form-data; name=content\r\n{headers}\r\n");
-    fields(
+    parse_fields(
         "multipart/form-data; boundary=b",
         &[head.as_bytes(), value, b"\r\n--b--"].concat(),
     )
@@ -125,7 +125,7 @@ fn malformed_bodies_are_rejected() {
         ),
     ] {
         assert_eq!(
-            fields(content_type, body.as_bytes()),
+            parse_fields(content_type, body.as_bytes()),
             Err(broken),
             "{content_type} {body:?}"
         );
@@ -145,8 +145,8 @@ fn parts_round_trip_and_corruption_does_not_panic() {
         "\r\n", "--", "--b", "\r\n--", "b", ";", "\"", "=", "名", "a", "\r", "\n", " ",
     ];
     for _ in 0..2_000 {
-        let mut text = |most: usize| {
-            (0..random(most))
+        let mut text = |max: usize| {
+            (0..random(max))
                 .map(|_| pieces[random(pieces.len())])
                 .collect::<String>()
         };
@@ -159,7 +159,7 @@ fn parts_round_trip_and_corruption_does_not_panic() {
         }
         body.extend_from_slice(b"--b-1--\r\n");
         let kind = "multipart/form-data; boundary=b-1";
-        assert_eq!(fields(kind, &body), Ok(written));
+        assert_eq!(parse_fields(kind, &body), Ok(written));
         for _ in 0..4 {
             if body.is_empty() {
                 break;
@@ -170,7 +170,7 @@ fn parts_round_trip_and_corruption_does_not_panic() {
                 1 => body[at] = b"\r\n-b;\"="[random(7)],
                 _ => body.truncate(at + 1),
             }
-            drop(fields(kind, &body));
+            drop(parse_fields(kind, &body));
         }
     }
 }

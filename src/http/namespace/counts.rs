@@ -13,7 +13,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let name = names::config(&call.params);
+    let name = names::raw_config_name(&call.params);
     name.check_characters()?;
     let namespace = NamespaceId::from(name.namespace);
     call.reply_expensive_read(move |services| services.namespaces.resource_counts(&namespace))

@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET: a namespace.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = call.services.namespaces.get(id(&call)?)?;
+    let namespace = call.services.namespaces.get(namespace_id_param(&call)?)?;
     call.reply(NamespaceJson::from(namespace))
 }
 
@@ -31,7 +31,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST: creates a namespace.
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    let form = Form::read(&call)?;
+    let form = NamespaceForm::read(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let created = async move {
         services
@@ -44,7 +44,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: changes name and description.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let form = Form::read(&call)?;
+    let form = NamespaceForm::read(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -57,7 +57,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = id(&call)?.to_owned();
+    let id = namespace_id_param(&call)?.to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.namespaces.delete(&id, &caller).await },
@@ -65,31 +65,31 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-fn id<'a>(call: &'a Call<'_>) -> Result<&'a str> {
+fn namespace_id_param<'a>(call: &'a Call<'_>) -> Result<&'a str> {
     let id = call.params.get("namespaceId");
     check_id(id)?;
     id.ok_or(Error::missing_parameter("namespaceId"))
 }
 
-struct Form {
+struct NamespaceForm {
     id: String,
     name: String,
     description: String,
 }
 
-impl Form {
-    fn read(call: &Call<'_>) -> Result<Form> {
+impl NamespaceForm {
+    fn read(call: &Call<'_>) -> Result<NamespaceForm> {
         let params = &call.params;
         check_id(params.get("namespaceId"))?;
-        Ok(Form {
-            id: field(params, "namespaceId")?,
-            name: field(params, "namespaceName")?,
+        Ok(NamespaceForm {
+            id: required_field(params, "namespaceId")?,
+            name: required_field(params, "namespaceName")?,
             description: params.get("namespaceDesc").unwrap_or_default().to_owned(),
         })
     }
 }
 
-fn field(params: &Params<'_>, name: &'static str) -> Result<String> {
+fn required_field(params: &Params<'_>, name: &'static str) -> Result<String> {
     params
         .get(name)
         .map(str::to_owned)

@@ -27,7 +27,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Parameter for the ID of a new namespace in console requests.
 const CUSTOM_ID_PARAM: &str = "customNamespaceId";
 
-fn id(call: &Call<'_>) -> Result<String> {
+fn namespace_id_param(call: &Call<'_>) -> Result<String> {
     let id = call.params.get("namespaceId");
     id.map(str::to_owned)
         .ok_or(Error::missing_parameter("namespaceId"))
@@ -35,7 +35,7 @@ fn id(call: &Call<'_>) -> Result<String> {
 
 /// GET: a namespace.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = call.services.namespaces.get(&id(&call)?)?;
+    let namespace = call.services.namespaces.get(&namespace_id_param(&call)?)?;
     call.reply(NamespaceJson::with_public_id(namespace))
 }
 
@@ -102,7 +102,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: changes name and description.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let (id, (name, description)) = (id(&call)?, name_and_description(&call)?);
+    let (id, (name, description)) = (namespace_id_param(&call)?, name_and_description(&call)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -115,7 +115,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = id(&call)?;
+    let id = namespace_id_param(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.namespaces.delete(&id, &caller).await },

@@ -73,7 +73,7 @@ pub(super) fn check_no_forwarding_loop(
     request: &Request,
     service: &ServiceKey,
 ) -> Result<()> {
-    if is_peer(request) && !services.naming.registry.is_responsible(service) {
+    if is_peer(request) && !services.naming.registry.is_responsible_for_service(service) {
         let from = request.peer.ip();
         return Err(Error::Invalid(format!(
             "receive invalid redirect request from peer {from}"

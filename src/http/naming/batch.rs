@@ -43,7 +43,7 @@ fn patch_metadata(
     call: &Call<'_>,
     patch: fn(domain::naming::Metadata) -> MetadataPatch,
 ) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let given = metadata::parse(Some(required_param(&call.params, "metadata")?))?;
     check_metadata(&given, call.services.naming.registry.metadata_length_max())?;
     let chosen = selected_instances(&call.params)?;
@@ -133,18 +133,18 @@ fn selected_instances(params: &Params<'_>) -> Result<InstanceSelection> {
 mod tests {
     use super::*;
 
-    fn read(query: &str) -> Result<InstanceSelection> {
+    fn parse_selection(query: &str) -> Result<InstanceSelection> {
         selected_instances(&Params::parse(query.as_bytes(), b"").expect("parameters"))
     }
 
     #[test]
     fn selects_listed_instances_or_all() {
         for all in ["", "instances=", "instances=[]", "consistencyType="] {
-            let chosen = read(all).unwrap();
+            let chosen = parse_selection(all).unwrap();
             assert!(chosen.endpoints.is_none() && chosen.kind.is_none(), "{all}");
         }
         let query = r#"consistencyType=persist&instances=[{"ip":"a","port":1,"x":2},{"ip":"b","port":"2","clusterName":"c"}]"#;
-        let chosen = read(query).unwrap();
+        let chosen = parse_selection(query).unwrap();
         assert_eq!(chosen.kind, Some(Kind::Persistent));
         let places = [Endpoint::new("a", 1, ""), Endpoint::new("b", 2, "c")];
         assert_eq!(chosen.endpoints, Some(places.into()));
@@ -159,7 +159,7 @@ mod tests {
             r#"instances=[{"ip":"a","port":[]}]"#,
             "consistencyType=other",
         ] {
-            assert!(read(wrong).is_err(), "{wrong}");
+            assert!(parse_selection(wrong).is_err(), "{wrong}");
         }
     }
 }

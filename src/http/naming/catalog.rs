@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::json::{InstanceJson, MetadataJson, health_checker_json, selector};
+use super::json::{InstanceJson, MetadataJson, health_checker_json, selector_json};
 use super::params::flag_with_aliases;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
@@ -16,13 +16,13 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v1/ns/catalog/service"   NamingRead Registry V1Naming service;
-    Get "/v1/ns/catalog/services"  NamingList Registry V1Naming services;
-    Get "/v1/ns/catalog/instances" NamingRead Registry V1Naming instances;
+    Get "/v1/ns/catalog/service"   NamingRead Registry V1Naming get_service;
+    Get "/v1/ns/catalog/services"  NamingList Registry V1Naming list_services;
+    Get "/v1/ns/catalog/instances" NamingRead Registry V1Naming list_instances;
 };
 
 /// GET `/service`: a service with its settings and those of its clusters.
-fn service(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let Some(described) = call.services.naming.registry.describe(&service) else {
         return Err(Error::NotFound(format!(
@@ -47,9 +47,9 @@ fn service(call: Call<'_>) -> Result<HandlerOutput> {
         "service": {
             "name": service.name(),
             "groupName": service.group(),
-            "protectThreshold": described.set.protect_threshold,
-            "selector": selector(&described.set.selector),
-            "metadata": MetadataJson(&described.set.metadata),
+            "protectThreshold": described.settings.protect_threshold,
+            "selector": selector_json(&described.settings.selector),
+            "metadata": MetadataJson(&described.settings.metadata),
         },
         "clusters": clusters,
     }))
@@ -69,7 +69,7 @@ struct ClusterJson<'a> {
 }
 
 /// GET `/instances`: a page of the instances of a cluster.
-fn instances(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let cluster = call
         .params
@@ -109,7 +109,7 @@ fn parse_integer(text: &str) -> Result<i64> {
 }
 
 /// GET `/services`: services by name substring. Scans all services of a namespace.
-fn services(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.naming_namespace()?;
     let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
@@ -141,13 +141,13 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
             ));
         }
         let service_list = LazyList(found.iter().map(ServiceRowJson::new));
-        list.reply(ListJson { count, service_list })
+        list.reply(ServiceListJson { count, service_list })
     })
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ListJson<Lines> {
+struct ServiceListJson<Lines> {
     count: usize,
     service_list: Lines,
 }
@@ -169,10 +169,10 @@ impl<'a> ServiceRowJson<'a> {
         ServiceRowJson {
             name: listed.service.name(),
             group_name: listed.service.group(),
-            cluster_count: listed.tally.clusters,
-            ip_count: listed.tally.instances,
-            healthy_instance_count: listed.tally.healthy,
-            trigger_flag: if listed.is_protected() { "true" } else { "false" },
+            cluster_count: listed.counts.clusters,
+            ip_count: listed.counts.instances,
+            healthy_instance_count: listed.counts.healthy,
+            trigger_flag: if listed.is_protect_threshold_reached() { "true" } else { "false" },
         }
     }
 }
@@ -204,7 +204,7 @@ fn service_with_hosts_json(services: &Services, listed: &ListedService) -> Value
     }
     let described = services.naming.registry.describe(service);
     let metadata = described
-        .map(|described| described.set.metadata)
+        .map(|described| described.settings.metadata)
         .unwrap_or_default();
     json!({
         "serviceName": service.name(),

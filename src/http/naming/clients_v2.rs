@@ -16,13 +16,13 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v2/ns/client"                         Operator Nothing V2 detail;
+    Get "/v2/ns/client"                         Operator Nothing V2 get_client;
     Get "/v2/ns/client/list"                    Operator Nothing V2 list;
     Get "/v3/admin/ns/client/list"              Operator Nothing V3 list;
     Get "/v2/ns/client/publish/list"            Operator Nothing V2 list_published_instances;
     Get "/v2/ns/client/subscribe/list"          Operator Nothing V2 list_subscribed_services;
-    Get "/v2/ns/client/service/publisher/list"  Operator Nothing V2 publishers;
-    Get "/v2/ns/client/service/subscriber/list" Operator Nothing V2 subscribers;
+    Get "/v2/ns/client/service/publisher/list"  Operator Nothing V2 list_publishers;
+    Get "/v2/ns/client/service/subscriber/list" Operator Nothing V2 list_subscribers;
 };
 
 /// GET `/list`: IDs of all clients.
@@ -44,7 +44,7 @@ pub(super) fn query_one_client<Shown: serde::Serialize>(
 }
 
 /// GET: returns the details of one client.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_client(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
@@ -101,12 +101,12 @@ fn list_subscribed_services(call: Call<'_>) -> Result<HandlerOutput> {
         let subscribed = services.naming.subscribers.subscribed_services(id)?;
         let shown = subscribed
             .iter()
-            .map(|(service, who)| service_entry_json(service, "subscriberInfo", subscriber(who)));
+            .map(|(service, who)| service_entry_json(service, "subscriberInfo", subscriber_json(who)));
         Ok(shown.collect::<Vec<_>>())
     })
 }
 
-fn subscriber(who: &NamingClientInfo) -> Value {
+fn subscriber_json(who: &NamingClientInfo) -> Value {
     json!({"app": who.app, "agent": who.agent, "addr": address::join_host_port(&who.ip, who.port)})
 }
 
@@ -121,7 +121,7 @@ fn service_entry_json(service: &ServiceKey, name: &str, value: Value) -> Value {
 
 /// GET `/service/publisher/list`: clients that have registered an instance. Without an address the list is empty, as
 /// recorded from Nacos.
-fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service_with_spring_errors()?;
     let port = params.get("port").map(parse_number).transpose()?;
@@ -148,7 +148,7 @@ pub(super) fn subscriber_port_filter(params: &Params<'_>) -> Result<Option<u16>>
 }
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
-fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let port = subscriber_port_filter(&call.params)?;
     let found = call

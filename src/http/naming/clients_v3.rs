@@ -12,15 +12,15 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/admin/ns/client"                         Operator Nothing V3 detail;
+    Get "/v3/admin/ns/client"                         Operator Nothing V3 get_client;
     Get "/v3/admin/ns/client/publish/list"            Operator Nothing V3 list_published_instances;
     Get "/v3/admin/ns/client/subscribe/list"          Operator Nothing V3 list_subscribed_services;
-    Get "/v3/admin/ns/client/service/publisher/list"  Operator Nothing V3 publishers;
-    Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 subscribers;
+    Get "/v3/admin/ns/client/service/publisher/list"  Operator Nothing V3 list_publishers;
+    Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 list_subscribers;
 };
 
 /// GET: returns the details of one client.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_client(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
@@ -88,7 +88,7 @@ fn service_entry_json(service: &ServiceKey, publisher: Value, subscriber: Value)
 }
 
 /// GET `/service/publisher/list`: clients that have registered an instance.
-fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let ip = call.params.get("ip").filter(|ip| !ip.trim().is_empty());
     let found = call.services.naming.subscribers.service_publishers(
@@ -103,7 +103,7 @@ fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
-fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let port = subscriber_port_filter(&call.params)?;
     let found = call

@@ -30,7 +30,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
         ));
     }
     let check_port = port_param(params, "checkPort")?;
-    let service = call.service()?;
+    let service = call.service_key()?;
     let cluster = required_param(params, "clusterName")?.to_owned();
     check_cluster(&cluster)?;
     let missing = |name| Error::Missing { name, kind: "" };

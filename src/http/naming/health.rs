@@ -16,14 +16,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v2/ns/health"                NamingWrite Registry V2       update;
     Put "/v2/ns/health/instance"       NamingWrite Registry V2       update;
     Put "/v3/admin/ns/health/instance" NamingWrite Registry V3       update;
-    Get "/v1/ns/health/checkers"       Open        Registry V1Naming checkers;
-    Get "/v3/admin/ns/health/checkers" Operator    Nothing  V3       checkers;
+    Get "/v1/ns/health/checkers"       Open        Registry V1Naming list_checkers;
+    Get "/v3/admin/ns/health/checkers" Operator    Nothing  V3       list_checkers;
     Get "/v1/ns/health/server"         Open        Registry V1Naming server_status;
 };
 
 /// PUT, with and without `/instance`: sets the health of a persistent instance that has no health checks.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
     let healthy = flag_with_aliases(&call.params, &["healthy", "valid"]).ok_or(Error::Missing {
         name: "healthy",
@@ -42,7 +42,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/checkers`: kinds of health checks with their settings. Recorded from Nacos 2.5.1, whose documentation shows
 /// other fields.
-fn checkers(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_checkers(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(json!({
         "TCP": {},
         "HTTP": {"path": "", "headers": "", "expectedResponseCode": 200},

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::admission::check_no_forwarding_loop;
 use super::metadata;
-use super::params::{flag_with_aliases, parse_number, port};
+use super::params::{flag_with_aliases, parse_number, instance_port};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
@@ -34,7 +34,7 @@ const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
 /// Handles a light or a full heartbeat. The response is the same object in all API versions.
 fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
-    let service = call.service()?;
+    let service = call.service_key()?;
     let (endpoint, full) = parse_heartbeat(params, services.naming.registry.metadata_length_max())?;
     check_no_forwarding_loop(services, call.request, &service)?;
     if flag_with_aliases(params, &["ephemeral"]) == Some(false) {
@@ -59,7 +59,7 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
 pub(in crate::http) fn is_for_registered_instance(call: &Call<'_>) -> bool {
     let registry = &call.services.naming.registry;
     let named = call
-        .service()
+        .service_key()
         .ok()
         .zip(parse_heartbeat(&call.params, registry.metadata_length_max()).ok());
     named
@@ -80,7 +80,7 @@ fn heartbeat_reply(services: &Services, interval_ms: Option<u64>) -> Reply {
 
 /// The instance in a request and, for a full heartbeat, its description.
 fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
-    let port = port(params)?.unwrap_or(0);
+    let port = instance_port(params)?.unwrap_or(0);
     let ip = params.get("ip").unwrap_or_default();
     let cluster = params
         .first_present(&["clusterName", "cluster"])

@@ -40,9 +40,9 @@ pub(super) static ROWS: &[Route] = rows! {
     Patch  "/v1/ns/instance"                NamingWrite Registry V1Naming patch;
     Patch  "/v2/ns/instance"                NamingWrite Registry V2       patch;
     Put    "/v3/admin/ns/instance/partial"  NamingWrite Registry V3       patch;
-    Get    "/v1/ns/instance"                NamingRead  Registry V1Naming detail;
-    Get    "/v1/ns/instance/statuses"       Checked     Registry V1Naming statuses;
-    Get    "/v2/ns/instance/statuses/{key}" Checked     Registry V2       statuses;
+    Get    "/v1/ns/instance"                NamingRead  Registry V1Naming get_instance;
+    Get    "/v1/ns/instance/statuses"       Checked     Registry V1Naming list_health_statuses;
+    Get    "/v2/ns/instance/statuses/{key}" Checked     Registry V2       list_health_statuses;
 };
 
 /// GET `/list`: the most frequent request to the registry. Cached bytes are returned while nothing changes.
@@ -52,7 +52,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         Dialect::V1Naming => "clusters",
         _ => "clusterName",
     };
-    let service = call.service()?;
+    let service = call.service_key()?;
     let (services, request, params) = (call.services, call.request, &call.params);
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
@@ -84,7 +84,7 @@ fn udp_port(params: &Params<'_>) -> Result<u16> {
 /// POST: registers or updates an instance.
 pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let service = call.service()?;
+    let service = call.service_key()?;
     let (endpoint, instance) =
         new_instance(params)?.check(call.services.naming.registry.metadata_length_max())?;
     let healthy = flag_with_aliases(params, &["healthy"]).unwrap_or(true);
@@ -111,7 +111,7 @@ pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// DELETE: deregisters an instance, even if it is not known.
 pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let place = instance_address(&call.params)?;
     let leaving = Deregistration {
         endpoint: place.endpoint()?,
@@ -133,7 +133,7 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: sets weight, `enabled` and metadata of an instance, which override the client's values.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let (endpoint, instance) =
         new_instance(&call.params)?.check(call.services.naming.registry.metadata_length_max())?;
     let kind = flag_with_aliases(&call.params, &["ephemeral"]).map(Kind::from_ephemeral);
@@ -158,7 +158,7 @@ fn patch(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "Double",
         });
     }
-    let service = call.service()?;
+    let service = call.service_key()?;
     let endpoint = instance_address(params)?.endpoint()?;
     let given = params.get("metadata").filter(|text| !text.trim().is_empty());
     let metadata = given.map(|text| metadata::parse(Some(text))).transpose()?;
@@ -166,7 +166,7 @@ fn patch(call: Call<'_>) -> Result<HandlerOutput> {
         naming::check_metadata(metadata, call.services.naming.registry.metadata_length_max())?;
     }
     let patch = OverridePatch {
-        weight: weight(params)?.map(naming::validate_weight).transpose()?,
+        weight: weight_param(params)?.map(naming::validate_weight).transpose()?,
         enabled: flag_with_aliases(params, &["enabled", "enable"]),
         metadata: metadata.map_or(MetadataPatch::Keep, MetadataPatch::Set),
         ..OverridePatch::default()
@@ -195,23 +195,23 @@ fn is_ephemeral(services: &Services, params: &Params<'_>) -> bool {
 
 fn new_instance<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     Ok(NewInstance {
-        weight: weight(params)?,
+        weight: weight_param(params)?,
         enabled: flag_with_aliases(params, &["enabled", "enable"]),
         metadata: metadata::parse(params.get("metadata"))?,
         ..instance_address(params)?
     })
 }
 
-fn weight(params: &Params<'_>) -> Result<Option<f64>> {
+fn weight_param(params: &Params<'_>) -> Result<Option<f64>> {
     let text = params.get("weight").filter(|text| !text.trim().is_empty());
     text.map(parse_number).transpose()
 }
 
 /// GET: returns the details of one instance.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = requested_instance(&call)?;
     let id = instance_id(&service, &endpoint, &seen.instance.metadata);
-    call.reply(DetailJson {
+    call.reply(InstanceDetailJson {
         service: service.grouped_name(),
         shown: InstanceFieldsJson::new(Some(id), &endpoint, &seen),
     })
@@ -219,7 +219,7 @@ fn detail(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The instance in a request.
 pub(super) fn requested_instance(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView)> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
     let seen = call.services.naming.registry.instance(&service, &endpoint)?;
     Ok((service, endpoint, seen))
@@ -227,7 +227,7 @@ pub(super) fn requested_instance(call: &Call<'_>) -> Result<(ServiceKey, Endpoin
 
 /// An instance in the format of v1.
 #[derive(Debug, Serialize)]
-struct DetailJson<'a> {
+struct InstanceDetailJson<'a> {
     service: &'a str,
     #[serde(flatten)]
     shown: InstanceFieldsJson<'a>,
@@ -265,7 +265,7 @@ impl<'a> InstanceFieldsJson<'a> {
 
 /// GET `/statuses`: `ip:port_healthy` of every instance. In Nacos, nodes and tools use it. The format is the same in all
 /// API versions.
-fn statuses(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_health_statuses(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     struct StatusesJson {
         ips: Vec<String>,
@@ -287,6 +287,6 @@ fn statuses(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let service = name.key()?;
     call.check_permission(&Resource::service(&service), Action::Read)?;
-    let ips = call.services.naming.registry.statuses(&service);
+    let ips = call.services.naming.registry.instance_statuses(&service);
     Ok(HandlerOutput::Ready(reply::json(JSON, &StatusesJson { ips })))
 }

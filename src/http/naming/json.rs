@@ -154,7 +154,7 @@ pub(in crate::http) struct InstanceWithHealthJson<'a, Instance> {
 }
 
 /// A service's selector as JSON. If it is blank, returns the selector that accepts all clients.
-pub(super) fn selector(text: &str) -> Value {
+pub(super) fn selector_json(text: &str) -> Value {
     let set: Option<Value> = serde_json::from_str(text).ok();
     match set {
         Some(Value::Object(mut fields)) if fields.contains_key("type") => {
@@ -181,10 +181,10 @@ mod tests {
     #[test]
     fn selectors_include_context_type() {
         let none = json!({"type": "none", "contextType": "NONE"});
-        assert_eq!(selector(""), none);
-        assert_eq!(selector("nonsense"), none);
-        assert_eq!(selector(r#"{"type":"none"}"#), none);
+        assert_eq!(selector_json(""), none);
+        assert_eq!(selector_json("nonsense"), none);
+        assert_eq!(selector_json(r#"{"type":"none"}"#), none);
         let label = json!({"type": "label", "expression": "x", "contextType": "CMDB"});
-        assert_eq!(selector(r#"{"type":"label","expression":"x"}"#), label);
+        assert_eq!(selector_json(r#"{"type":"label","expression":"x"}"#), label);
     }
 }

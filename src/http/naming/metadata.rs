@@ -56,7 +56,7 @@ fn parse_pairs(text: &str) -> Option<Metadata> {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Option<Vec<(String, String)>> {
+    fn parse_to_pairs(text: &str) -> Option<Vec<(String, String)>> {
         let metadata = parse(Some(text)).ok()?;
         let pairs = metadata
             .iter()
@@ -68,7 +68,7 @@ mod tests {
     fn json_and_pairs_are_parsed() {
         let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         assert_eq!(
-            read(r#"{"a":"b","n":1,"t":true,"z":null}"#),
+            parse_to_pairs(r#"{"a":"b","n":1,"t":true,"z":null}"#),
             Some(vec![
                 pair("a", "b"),
                 pair("n", "1"),
@@ -76,21 +76,21 @@ mod tests {
                 pair("z", "")
             ])
         );
-        assert_eq!(read("a=b,c=d e"), Some(vec![pair("a", "b"), pair("c", "d e")]));
+        assert_eq!(parse_to_pairs("a=b,c=d e"), Some(vec![pair("a", "b"), pair("c", "d e")]));
         for text in ["a=b,", "a=b,,", "a=b=", "a=b==,"] {
-            assert_eq!(read(text), Some(vec![pair("a", "b")]), "{text}");
+            assert_eq!(parse_to_pairs(text), Some(vec![pair("a", "b")]), "{text}");
         }
-        assert_eq!(read(","), Some(vec![]));
-        assert_eq!(read(" "), Some(vec![]));
+        assert_eq!(parse_to_pairs(","), Some(vec![]));
+        assert_eq!(parse_to_pairs(" "), Some(vec![]));
         assert_eq!(parse(None), Ok(Metadata::default()));
-        assert_eq!(read("null"), Some(vec![]));
+        assert_eq!(parse_to_pairs("null"), Some(vec![]));
     }
 
     #[test]
     fn non_string_values_are_kept_verbatim() {
         let text =
             r#" { "version" : 1.10 , "build":12345678901234567890123,"e":1E5, "t": true, "u":"\u0041\"" } "#;
-        let read = read(text).expect("metadata");
+        let read = parse_to_pairs(text).expect("metadata");
         let read: Vec<_> = read
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()))
@@ -124,8 +124,8 @@ mod tests {
             ",a=b",
             "a=b,,c=d",
         ] {
-            let refused = Error::Invalid(format!("metadata format incorrect:{wrong}"));
-            assert_eq!(parse(Some(wrong)), Err(refused));
+            let rejected = Error::Invalid(format!("metadata format incorrect:{wrong}"));
+            assert_eq!(parse(Some(wrong)), Err(rejected));
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::params::{flag_with_aliases, port};
+use super::params::{flag_with_aliases, instance_port};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -20,10 +20,10 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/ns/operator/metrics"       Open          Nothing  V2       metrics;
     Get "/v2/ns/ops/metrics"            Open          Nothing  V2       metrics;
     Get "/v3/admin/ns/ops/metrics"      Operator      Nothing  V3       metrics;
-    Get "/v1/ns/operator/switches"      Open          Registry V1Naming switches;
-    Get "/v1/ns/ops/switches"           Open          Registry V1Naming switches;
-    Get "/v2/ns/operator/switches"      Open          Nothing  V2       switches;
-    Get "/v2/ns/ops/switches"           Open          Nothing  V2       switches;
+    Get "/v1/ns/operator/switches"      Open          Registry V1Naming get_switches;
+    Get "/v1/ns/ops/switches"           Open          Registry V1Naming get_switches;
+    Get "/v2/ns/operator/switches"      Open          Nothing  V2       get_switches;
+    Get "/v2/ns/ops/switches"           Open          Nothing  V2       get_switches;
     Put "/v1/ns/operator/switches"      OperatorWrite Registry V1Naming set_switch;
     Put "/v1/ns/ops/switches"           OperatorWrite Registry V1Naming set_switch;
     Put "/v2/ns/operator/switches"      OperatorWrite Nothing  V2       set_switch;
@@ -37,8 +37,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/admin/ns/client/distro"    Operator      Nothing  V3       responsible_node;
     Put "/v1/ns/operator/log"           OperatorWrite Registry V1Naming set_log_level;
     Put "/v1/ns/ops/log"                OperatorWrite Registry V1Naming set_log_level;
-    Get "/v1/ns/operator/servers"       Operator      Registry V1Naming servers;
-    Get "/v1/ns/ops/servers"            Operator      Registry V1Naming servers;
+    Get "/v1/ns/operator/servers"       Operator      Registry V1Naming list_servers;
+    Get "/v1/ns/ops/servers"            Operator      Registry V1Naming list_servers;
 };
 
 /// GET `/metrics`: SDKs of 1.x use it to check the health of the server.
@@ -50,7 +50,7 @@ fn metrics(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/switches`.
-fn switches(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_switches(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(&**call.services.naming.registry.switches())
 }
 
@@ -75,7 +75,7 @@ fn set_switch(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/push/state`: statistics of pushes since the start of this node or since the last reset.
 fn push_state(call: Call<'_>) -> Result<HandlerOutput> {
     let flag = |name| flag_with_aliases(&call.params, &[name]).unwrap_or(false);
-    let state = call.services.naming.subscribers.push_state(flag("reset"));
+    let state = call.services.naming.subscribers.push_stats(flag("reset"));
     // Whole numbers are shown without a fraction where the Java server does so.
     let ratio = if state.total == 0 {
         json!(0)
@@ -112,7 +112,7 @@ fn responsible_node(call: Call<'_>) -> Result<HandlerOutput> {
 /// `ip:port` of an HTTP client.
 fn client_address(params: &Params<'_>) -> Result<String> {
     let (ip, _) = (params.required("ip")?, params.required("port")?);
-    let port = port(params)?.ok_or(Error::missing_parameter("port"))?;
+    let port = instance_port(params)?.ok_or(Error::missing_parameter("port"))?;
     if ip.trim().is_empty() {
         return Err(Error::missing_parameter("ip"));
     }
@@ -122,7 +122,7 @@ fn client_address(params: &Params<'_>) -> Result<String> {
 
 /// GET `/servers`: the nodes in the format of version 1.2, with additional fields of earlier versions (from `servePort`
 /// on). With `healthy=true`, only responsive nodes.
-fn servers(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
     let healthy = flag_with_aliases(&call.params, &["healthy"]).unwrap_or(false);
     let services = Arc::clone(call.services);
     call.reply_async(async move {

@@ -8,7 +8,7 @@ use engine::error::{Error, Result};
 /// Address and cluster of the instance in a request, with defaults for everything else.
 pub(super) fn instance_address<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     // The format of the port is checked first, as in the Java server.
-    let port = port(params)?;
+    let port = instance_port(params)?;
     let ip = required_param(params, "ip")?;
     Ok(NewInstance {
         ip: ip.into(),
@@ -24,7 +24,7 @@ pub(super) fn instance_address<'a>(params: &'a Params<'_>) -> Result<NewInstance
     })
 }
 
-pub(super) fn port(params: &Params<'_>) -> Result<Option<u16>> {
+pub(super) fn instance_port(params: &Params<'_>) -> Result<Option<u16>> {
     port_param(params, "port")
 }
 

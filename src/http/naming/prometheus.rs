@@ -31,38 +31,38 @@ const TARGETS_MAX: usize = 100_000;
 /// Lists the instances of all namespaces as Prometheus targets.
 fn all_targets(call: Call<'_>) -> Result<HandlerOutput> {
     let visible = call.visibility_filter(Kind::Naming, None)?;
-    let answer = targets(call.services, move |services| {
+    let response = targets_reply(call.services, move |services| {
         let names = services.naming.registry.find_service_names(None, "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
     });
-    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, response)
 }
 
 /// Instances of a namespace; none if it does not exist.
 fn namespace_targets(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = NamespaceId::new(&call.request.segment(0)?);
+    let namespace = NamespaceId::new(&call.request.segment_from_end(0)?);
     let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
-    let answer = targets(call.services, move |services| {
+    let response = targets_reply(call.services, move |services| {
         let names = services
             .naming
             .registry
             .find_service_names(Some(&namespace), "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
     });
-    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, response)
 }
 
 /// Instances of a service: `group@@name`, or `name` for the services with this name in all groups.
 fn service_targets(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = NamespaceId::new(&call.request.segment(2)?);
-    let service = call.request.segment(0)?;
+    let namespace = NamespaceId::new(&call.request.segment_from_end(2)?);
+    let service = call.request.segment_from_end(0)?;
     if service.contains(ServiceKey::GROUP_SEPARATOR) {
         let key = ServiceKey::from_client(&namespace, "", &service);
         call.check_permission(&Resource::service(&key), Action::Read)?;
-        return Ok(targets(call.services, |_| vec![key]));
+        return Ok(targets_reply(call.services, |_| vec![key]));
     }
     let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
-    let answer = targets(call.services, move |services| {
+    let response = targets_reply(call.services, move |services| {
         let names = services
             .naming
             .registry
@@ -70,10 +70,10 @@ fn service_targets(call: Call<'_>) -> Result<HandlerOutput> {
         let names = names.into_iter().flat_map(|(_, names)| names);
         names.filter(|found| found.name() == service).collect()
     });
-    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, response)
 }
 
-fn targets(
+fn targets_reply(
     services: &Arc<Services>,
     chosen: impl FnOnce(&Services) -> Vec<ServiceKey> + Send + 'static,
 ) -> HandlerOutput {

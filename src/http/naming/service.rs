@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::json::{MetadataJson, health_checker_json, selector};
+use super::json::{MetadataJson, health_checker_json, selector_json};
 use super::metadata;
 use super::params::{flag_with_aliases, parse_number, required_param};
 use crate::http::form::Params;
@@ -32,9 +32,9 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/admin/ns/service"          NamingWrite Registry V3       delete;
     Delete "/v3/console/ns/service"        NamingWrite Registry V3       delete;
     Get    "/v1/ns/service/list"           NamingList  Registry V1Naming list;
-    Get    "/v1/ns/service"                NamingRead  Registry V1Naming detail;
-    Get    "/v1/ns/service/names"          Checked     Registry V1Naming names;
-    Get    "/v1/ns/service/subscribers"    NamingRead  Registry V1Naming subscribers;
+    Get    "/v1/ns/service"                NamingRead  Registry V1Naming get_service;
+    Get    "/v1/ns/service/names"          Checked     Registry V1Naming list_names;
+    Get    "/v1/ns/service/subscribers"    NamingRead  Registry V1Naming list_subscribers;
     Get    "/v1/ns/service/selector/types" NamingRead  Registry V1Naming selector_types;
 };
 
@@ -66,7 +66,7 @@ struct NamesJson<'a> {
 }
 
 /// GET `/names`: service names of one namespace or of all. Restricted to operators, because it scans all services.
-fn names(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
     let is_one = call
         .params
         .get("namespaceId")
@@ -94,7 +94,7 @@ fn names(call: Call<'_>) -> Result<HandlerOutput> {
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let threshold = call.params.number("protectThreshold", "float")?;
-    let set = settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
+    let set = parse_service_settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move {
@@ -110,9 +110,9 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: changes the settings of a service.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let threshold = parse_number(required_param(&call.params, "protectThreshold")?)?;
-    let set = settings(call.services, &call.params, threshold)?;
+    let set = parse_service_settings(call.services, &call.params, threshold)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move {
@@ -137,7 +137,7 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The settings of a service in a request.
-pub(super) fn settings(
+pub(super) fn parse_service_settings(
     services: &Services,
     params: &Params<'_>,
     protect_threshold: f64,
@@ -154,15 +154,15 @@ pub(super) fn settings(
 }
 
 /// GET: a service with its clusters.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let described = call.services.naming.registry.require_description(&service)?;
-    call.reply(DetailJson::new(&described))
+    call.reply(ServiceDetailJson::new(&described))
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct DetailJson<'a> {
+struct ServiceDetailJson<'a> {
     namespace_id: String,
     group_name: &'a str,
     name: &'a str,
@@ -180,20 +180,20 @@ struct ClusterJson<'a> {
     metadata: MetadataJson<'a>,
 }
 
-impl<'a> DetailJson<'a> {
-    fn new(described: &'a ServiceDescription) -> DetailJson<'a> {
+impl<'a> ServiceDetailJson<'a> {
+    fn new(described: &'a ServiceDescription) -> ServiceDetailJson<'a> {
         let ServiceDescription {
             service,
-            set,
+            settings,
             clusters,
         } = described;
-        DetailJson {
+        ServiceDetailJson {
             namespace_id: service.namespace_id().to_string(),
             group_name: service.group(),
             name: service.name(),
-            protect_threshold: set.protect_threshold,
-            metadata: MetadataJson(&set.metadata),
-            selector: selector(&set.selector),
+            protect_threshold: settings.protect_threshold,
+            metadata: MetadataJson(&settings.metadata),
+            selector: selector_json(&settings.selector),
             clusters: clusters
                 .iter()
                 .map(|(name, cluster)| ClusterJson {
@@ -207,8 +207,8 @@ impl<'a> DetailJson<'a> {
 }
 
 /// GET `/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
-fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
+    let service = call.service_key()?;
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {
         Some(text) => parse_number(text),

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::instance::{self, InstanceFieldsJson};
-use super::json::{InstanceJson, MetadataJson, health_checker_json, selector};
+use super::json::{InstanceJson, MetadataJson, health_checker_json, selector_json};
 use super::params::{flag_with_aliases, parse_number};
 use super::{catalog, service};
 use crate::http::form::Params;
@@ -20,16 +20,16 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get  "/v2/ns/instance"          NamingRead  Registry V2 detail;
+    Get  "/v2/ns/instance"          NamingRead  Registry V2 get_instance;
     Post "/v2/ns/service"           NamingWrite Registry V2 create_service;
     Post "/v3/admin/ns/service"     NamingWrite Registry V3 create_service;
     Post "/v3/console/ns/service"   NamingWrite Registry V3 create_service;
     Put  "/v2/ns/service"           NamingWrite Registry V2 update_service;
     Put  "/v3/admin/ns/service"     NamingWrite Registry V3 update_service;
     Put  "/v3/console/ns/service"   NamingWrite Registry V3 update_service;
-    Get  "/v2/ns/service"           NamingRead  Registry V2 service;
-    Get  "/v2/ns/service/list"      NamingList  Registry V2 services;
-    Get  "/v2/ns/catalog/instances" NamingRead  Registry V2 instances;
+    Get  "/v2/ns/service"           NamingRead  Registry V2 get_service;
+    Get  "/v2/ns/service/list"      NamingList  Registry V2 list_services;
+    Get  "/v2/ns/catalog/instances" NamingRead  Registry V2 list_instances;
 };
 
 /// Default number of services in a page.
@@ -38,7 +38,7 @@ const PAGE_SIZE: i64 = 20;
 const PAGE_SIZE_MAX: i64 = 500;
 
 /// GET `/instance`.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct DetailJson<'a> {
@@ -56,8 +56,8 @@ fn detail(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST `/service`: creates a service for the given kind of instances.
 fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
-    let mut set = service::settings(call.services, &call.params, protect_threshold(&call.params)?)?;
+    let service = call.service_key()?;
+    let mut set = service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
     set.ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
@@ -74,8 +74,8 @@ fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT `/service`.
 fn update_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
-    let set = service::settings(call.services, &call.params, protect_threshold(&call.params)?)?;
+    let service = call.service_key()?;
+    let set = service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move {
@@ -97,7 +97,7 @@ fn protect_threshold(params: &Params<'_>) -> Result<f64> {
 }
 
 /// GET `/service`.
-fn service(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let described = call.services.naming.registry.require_description(&service)?;
     let clusters: BTreeMap<&str, Value> = described
@@ -118,15 +118,15 @@ fn service(call: Call<'_>) -> Result<HandlerOutput> {
         "serviceName": service.name(),
         "groupName": service.group(),
         "clusterMap": clusters,
-        "metadata": MetadataJson(&described.set.metadata),
-        "protectThreshold": described.set.protect_threshold,
-        "selector": selector(&described.set.selector),
-        "ephemeral": described.set.ephemeral,
+        "metadata": MetadataJson(&described.settings.metadata),
+        "protectThreshold": described.settings.protect_threshold,
+        "selector": selector_json(&described.settings.selector),
+        "ephemeral": described.settings.ephemeral,
     }))
 }
 
 /// GET `/service/list`.
-fn services(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {
         Some(text) => parse_number(text),
@@ -146,7 +146,7 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/catalog/instances`: instances of all clusters or of one. The list is empty for an unknown service.
-fn instances(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service_with_spring_errors()?;
     let window = catalog::required_page_window(params)?;

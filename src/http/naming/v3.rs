@@ -8,11 +8,11 @@ use serde_json::{Map, Value, json};
 
 use super::instance;
 use super::json::{
-    HealthJson, InstanceJson, InstanceWithHealthJson, MetadataJson, health_checker_json, selector,
+    HealthJson, InstanceJson, InstanceWithHealthJson, MetadataJson, health_checker_json, selector_json,
 };
 use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3, to_page_json, window};
+use crate::http::pages::{PageJson, parse_page_v3, to_page_json, page_range};
 use crate::http::reply::with_result_code;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -30,18 +30,18 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/client/ns/instance"                NamingWrite Registry V3 register_or_heartbeat;
     Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 serving_instances;
-    Get    "/v3/admin/ns/instance"                 NamingRead  Registry V3 detail;
-    Get    "/v3/admin/ns/instance/list"            NamingRead  Registry V3 instances;
-    Get    "/v3/admin/ns/service"                  NamingRead  Registry V3 service;
-    Get    "/v3/admin/ns/service/list"             NamingList  Registry V3 services;
-    Get    "/v3/admin/ns/service/subscribers"      NamingRead  Registry V3 subscribers;
+    Get    "/v3/admin/ns/instance"                 NamingRead  Registry V3 get_instance;
+    Get    "/v3/admin/ns/instance/list"            NamingRead  Registry V3 list_instances;
+    Get    "/v3/admin/ns/service"                  NamingRead  Registry V3 get_service;
+    Get    "/v3/admin/ns/service/list"             NamingList  Registry V3 list_services;
+    Get    "/v3/admin/ns/service/subscribers"      NamingRead  Registry V3 list_subscribers;
     Get    "/v3/admin/ns/service/selector/types"   NamingRead  Nothing  V3 selector_types;
-    Get    "/v3/admin/ns/ops/switches"             Operator    Nothing  V3 switches;
+    Get    "/v3/admin/ns/ops/switches"             Operator    Nothing  V3 get_switches;
     Delete "/v3/console/ns/instance"               NamingWrite Registry V3 deregister_persistent;
     Get    "/v3/console/ns/instance/list"          NamingRead  Registry V3 page_of_instances;
-    Get    "/v3/console/ns/service"                NamingRead  Registry V3 service;
-    Get    "/v3/console/ns/service/list"           NamingList  Registry V3 services;
-    Get    "/v3/console/ns/service/subscribers"    NamingRead  Registry V3 subscribers;
+    Get    "/v3/console/ns/service"                NamingRead  Registry V3 get_service;
+    Get    "/v3/console/ns/service/list"           NamingList  Registry V3 list_services;
+    Get    "/v3/console/ns/service/subscribers"    NamingRead  Registry V3 list_subscribers;
     Get    "/v3/console/ns/service/selector/types" Checked     Nothing  V3 selector_types;
 };
 
@@ -55,7 +55,7 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     if flag_with_aliases(&call.params, &["heartBeat"]) != Some(true) {
         return instance::register(call);
     }
-    let service = call.service()?;
+    let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
     Ok(HandlerOutput::deferred(async move {
@@ -78,9 +78,9 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
 /// client.
 fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
     let asks_for_ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
-    let service = call.service()?;
+    let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
-    let is_ephemeral = call.services.naming.registry.has_ephemeral(&service, &endpoint);
+    let is_ephemeral = call.services.naming.registry.has_ephemeral_instance(&service, &endpoint);
     if asks_for_ephemeral || is_ephemeral {
         return Err(Error::Invalid(
             "Console only supports deregistering persistent instances".to_owned(),
@@ -93,7 +93,7 @@ fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
 /// all.
 fn serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let service = call.service()?;
+    let service = call.service_key()?;
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let filter = naming::parse_cluster_filter(cluster.unwrap_or_default(), healthy_only)?;
@@ -114,7 +114,7 @@ fn instance_json<'a>(
 }
 
 /// GET `/instance`.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = instance::requested_instance(&call)?;
     call.reply(InstanceJson::new(&service, &(endpoint, seen)).without_id())
 }
@@ -122,7 +122,7 @@ fn detail(call: Call<'_>) -> Result<HandlerOutput> {
 /// The instances that match a request of an operator, including disabled ones.
 fn matching_instances(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedInstance>>)> {
     let params = &call.params;
-    let service = call.service()?;
+    let service = call.service_key()?;
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let found = call
@@ -151,7 +151,7 @@ fn service_not_found_reply(error: Error) -> Result<HandlerOutput> {
 }
 
 /// GET `/instance/list`.
-fn instances(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     match matching_instances(&call)? {
         (service, Ok(found)) => {
             let site = call.services.migration.follow.remote_address();
@@ -163,7 +163,7 @@ fn instances(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/v3/console/ns/instance/list`.
 fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = page_v3(&call.params)?;
+    let page = parse_page_v3(&call.params)?;
     match matching_instances(&call)? {
         (service, Ok(found)) => {
             let first = page.offset().min(found.len());
@@ -203,7 +203,7 @@ fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// A cluster (`ClusterInfo`).
-fn cluster(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
+fn cluster_json(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
     json!({
         "clusterName": name,
         "healthChecker": health_checker_json(cluster),
@@ -215,7 +215,7 @@ fn cluster(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
 }
 
 /// GET `/service`.
-fn service(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let described = match call.services.naming.registry.describe(&service) {
         Some(described) => described,
@@ -227,17 +227,17 @@ fn service(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let clusters = described.clusters.iter();
     let clusters: Map<String, Value> = clusters
-        .map(|(name, set)| (name.to_string(), cluster(name, set, Value::Null)))
+        .map(|(name, set)| (name.to_string(), cluster_json(name, set, Value::Null)))
         .collect();
     call.reply(json!({
         "namespaceId": service.namespace_id().to_string(),
         "serviceName": service.name(),
         "groupName": service.group(),
         "clusterMap": clusters,
-        "metadata": MetadataJson(&described.set.metadata),
-        "protectThreshold": described.set.protect_threshold,
-        "selector": selector(&described.set.selector),
-        "ephemeral": described.set.ephemeral,
+        "metadata": MetadataJson(&described.settings.metadata),
+        "protectThreshold": described.settings.protect_threshold,
+        "selector": selector_json(&described.settings.selector),
+        "ephemeral": described.settings.ephemeral,
     }))
 }
 
@@ -259,18 +259,18 @@ impl<'a> From<&'a ListedService> for ServiceViewJson<'a> {
         ServiceViewJson {
             name: listed.service.name(),
             group_name: listed.service.group(),
-            cluster_count: listed.tally.clusters,
-            ip_count: listed.tally.instances,
-            healthy_instance_count: listed.tally.healthy,
-            trigger_flag: if listed.is_protected() { "true" } else { "false" },
+            cluster_count: listed.counts.clusters,
+            ip_count: listed.counts.instances,
+            healthy_instance_count: listed.counts.healthy,
+            trigger_flag: if listed.is_protect_threshold_reached() { "true" } else { "false" },
         }
     }
 }
 
 /// GET `/service/list`: services by name substring. With `ignoreCase=true`, which Nacos does not have, matching is
 /// case-insensitive.
-fn services(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (call.naming_namespace()?, page_v3(&call.params)?);
+fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
+    let (namespace, page) = (call.naming_namespace()?, parse_page_v3(&call.params)?);
     let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
     let text = |name: &str| params.get(name).map(str::trim).unwrap_or_default().to_owned();
@@ -288,15 +288,15 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
             services
                 .naming
                 .registry
-                .find_services(&namespace, &wanted, window(page), &visible);
+                .find_services(&namespace, &wanted, page_range(page), &visible);
         let found = Page::new(page, count, found);
         if with_instances {
-            let shown = PageJson::lazy(&found, |listed| {
+            let shown = PageJson::with_lazy_items(&found, |listed| {
                 service_with_hosts_json(services, &listed.service)
             });
             return list.reply(shown);
         }
-        list.reply(PageJson::lazy(&found, ServiceViewJson::from))
+        list.reply(PageJson::with_lazy_items(&found, ServiceViewJson::from))
     })
 }
 
@@ -307,19 +307,19 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
         .registry
         .find_instances(service, None, UNBOUNDED_WINDOW);
     let found = found.map(|(_, found)| found).unwrap_or_default();
-    let ServiceDescription { set, clusters, .. } =
+    let ServiceDescription { settings, clusters, .. } =
         services
             .naming
             .registry
             .describe(service)
             .unwrap_or_else(|| ServiceDescription {
                 service: service.clone(),
-                set: Default::default(),
+                settings: Default::default(),
                 clusters: Default::default(),
             });
     let site = services.migration.follow.remote_address();
     let mut shown = Map::new();
-    for (name, set) in &clusters {
+    for (name, settings) in &clusters {
         let hosts: Vec<_> = found.iter().filter(|(place, _)| place.cluster == *name).collect();
         if hosts.is_empty() {
             continue;
@@ -329,10 +329,10 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
             .map(|found| InstanceJson::with_site(service, found, site.as_deref()).without_id());
         shown.insert(
             name.to_string(),
-            cluster(name, set, json!(hosts.collect::<Vec<_>>())),
+            cluster_json(name, settings, json!(hosts.collect::<Vec<_>>())),
         );
     }
-    let metadata: &Metadata = &set.metadata;
+    let metadata: &Metadata = &settings.metadata;
     json!({
         "namespaceId": null,
         "serviceName": service.name(),
@@ -346,8 +346,8 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
 }
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
-fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, page) = (call.service_with_spring_errors()?, page_v3(&call.params)?);
+fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
+    let (service, page) = (call.service_with_spring_errors()?, parse_page_v3(&call.params)?);
     let everywhere = flag_with_aliases(&call.params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
     call.reply_async(async move {
@@ -383,7 +383,7 @@ fn selector_types(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/ops/switches`. Some switches are named differently than in earlier API versions.
-fn switches(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_switches(call: Call<'_>) -> Result<HandlerOutput> {
     const RENAMED_SWITCHES: &[(&str, &str)] = &[
         ("pushCVersion", "pushVersionOfC"),
         ("pushCSharpVersion", "pushVersionOfCsharp"),

@@ -44,23 +44,23 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The startup state of a node, as seen by its HTTP ports.
 #[derive(Debug)]
-pub struct Startup {
+pub struct StartupState {
     /// Why the node is not ready yet, as a message for operators; `None` once it has started.
     reason: watch::Sender<Option<String>>,
     /// Tasks of connections that arrived during startup. Each ends within its timeouts.
     tasks: Shutdown,
 }
 
-impl Default for Startup {
-    fn default() -> Startup {
-        Startup {
+impl Default for StartupState {
+    fn default() -> StartupState {
+        StartupState {
             reason: watch::Sender::new(Some(String::new())),
             tasks: Shutdown::new(),
         }
     }
 }
 
-impl Startup {
+impl StartupState {
     /// Records what the node is currently doing or waiting for.
     pub fn set_status(&self, reason: &str) {
         self.reason.send_replace(Some(reason.to_owned()));
@@ -110,7 +110,7 @@ impl HttpAcceptor {
     ///
     /// # Cancel safety
     /// If the future is dropped, accepted connections still get a response or are admitted.
-    pub async fn serve_probes(&self, startup: &Startup, tls: Option<&Arc<Tls>>) -> Infallible {
+    pub async fn serve_probes(&self, startup: &StartupState, tls: Option<&Arc<Tls>>) -> Infallible {
         loop {
             let permit = Arc::clone(&self.connections).acquire_owned().await;
             let Ok(accepted) = self.listener.accept().await else {
@@ -196,7 +196,7 @@ async fn respond_and_close(stream: impl AsyncRead + AsyncWrite + Unpin, reason: 
 fn startup_reply(method: &Method, path: &str, reason: &str) -> Reply {
     match router::find(method, path) {
         RouteMatch::Route(_, route, _) => probe_while_starting(route, reason)
-            .unwrap_or_else(|| route.dialect.render(&Error::Unavailable(reason.to_owned()))),
+            .unwrap_or_else(|| route.dialect.render_error(&Error::Unavailable(reason.to_owned()))),
         _ => reply::reply(StatusCode::SERVICE_UNAVAILABLE, Some(TEXT), reason.to_owned()),
     }
 }

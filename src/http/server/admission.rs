@@ -17,23 +17,23 @@ use crate::service::clients::busiest::ClientCounterKey;
 ///
 /// # Errors
 /// The response that rejects the request.
-pub(super) async fn wait(
+pub(super) async fn wait_for_admission(
     call: &Call<'_>,
     slot: &ConnectionSlot,
-    tally: ClientCounterKey,
+    counter_key: ClientCounterKey,
 ) -> Result<Duration, Box<Reply>> {
     let (access, admission) = (&call.services.access, &call.services.clients.admission);
-    let lifeline = exempt_request(call).filter(|lifeline| admission.try_exempt(slot, *lifeline));
+    let exemption = classify_exempt_request(call).filter(|exemption| admission.try_exempt(slot, *exemption));
     let client = admission_client(call.request);
-    let who = match &call.who {
-        Identity::Nobody => access.token_identity(guard::token(call), client.address).await,
+    let who = match &call.identity {
+        Identity::Anonymous => access.token_identity(guard::request_token(call), client.address).await,
         who => who.clone(),
     };
     // Administrators must be able to log in, or they could lock themselves out. Failed logins have a separate limit.
     let is_administrator = access.is_administrator(&who) || is_login(call.route);
-    if lifeline.is_none()
+    if exemption.is_none()
         && !is_administrator
-        && let Err(error) = admission.check_connection(slot, || tally)
+        && let Err(error) = admission.check_connection(slot, || counter_key)
     {
         let mut reply = error_reply(call.route.dialect, &error);
         reply
@@ -48,27 +48,27 @@ pub(super) async fn wait(
             is_administrator,
             is_write: is_write(call.route),
         },
-        lifeline,
+        exemption,
         bytes: call.request.body.len(),
-        tally,
+        counter_key,
     };
     // An HTTP/1 connection has one request at a time, so no other request waits for this permit.
     let turn = admission.admit(slot, &arrival).await;
-    turn.map(|turn| turn.waited)
+    turn.map(|turn| turn.queue_time)
         .map_err(|error| Box::new(error_reply(call.route.dialect, &error)))
 }
 
 /// The client that a request is accounted to.
 pub(super) fn admission_client(request: &crate::http::request::Request) -> Client {
     Client {
-        address: guard::address(request),
+        address: guard::trusted_client_ip(request),
         connection: None,
     }
 }
 
 /// True for routes that write.
 pub(super) fn is_write(route: &Route) -> bool {
-    route.verb != Verb::Get && route.access != Access::Open && route.path != "/v1/cs/configs/listener"
+    route.method != Verb::Get && route.access != Access::Open && route.path != "/v1/cs/configs/listener"
 }
 
 /// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
@@ -78,9 +78,9 @@ fn is_login(route: &Route) -> bool {
     route.access == Access::Open && (is_page || ends.iter().any(|end| route.path.ends_with(end)))
 }
 
-fn exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
+fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
     let Route {
-        verb, path, access, ..
+        method, path, access, ..
     } = *call.route;
     let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
     // Without authentication there is no administrator, and a limit must still be removable.
@@ -89,7 +89,7 @@ fn exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
     {
         return Some(ExemptRequest::Probe);
     }
-    let is_upkeep = match verb {
+    let is_upkeep = match method {
         Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
         Verb::Put if path.ends_with("/instance/beat") => heartbeat::is_for_registered_instance(call),
         Verb::Put => path.ends_with("/endpoints/heartbeat"),
@@ -98,5 +98,5 @@ fn exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
         }
         Verb::Post | Verb::Get | Verb::Patch => false,
     };
-    is_upkeep.then_some(ExemptRequest::Upkeep)
+    is_upkeep.then_some(ExemptRequest::Lifecycle)
 }

@@ -20,8 +20,8 @@ static BODY_MEMORY_BUDGET: tokio::sync::Semaphore = tokio::sync::Semaphore::cons
 /// How much of the body was read from the connection.
 pub(super) struct BodyReadProgress {
     /// Declared length; `None` for a chunked body.
-    pub(super) announced: Option<u64>,
-    pub(super) to_the_end: bool,
+    pub(super) content_length: Option<u64>,
+    pub(super) is_complete: bool,
 }
 
 /// Declared length of a body; `None` if it is chunked.
@@ -46,7 +46,7 @@ impl BodyRejection {
     pub(super) fn into_reply(self, found: RouteMatch) -> Reply {
         match found {
             RouteMatch::Route(_, route, _) => route.dialect.rejection_reply(self.status, self.text),
-            RouteMatch::OtherMethod(_) | RouteMatch::Nothing => {
+            RouteMatch::MethodNotAllowed(_) | RouteMatch::NotFound => {
                 reply::reply(self.status, Some(TEXT), self.text)
             }
         }
@@ -69,7 +69,7 @@ pub(super) async fn read_body(
         )
     };
     let announced = declared_length(headers);
-    read.announced = announced.map(|length| length as u64);
+    read.content_length = announced.map(|length| length as u64);
     if announced.is_some_and(|length| length > BODY_BYTES_MAX) {
         return Err(too_large());
     }
@@ -109,7 +109,7 @@ pub(super) async fn read_body(
         }
         whole.extend_from_slice(&data);
     }
-    read.to_the_end = true;
+    read.is_complete = true;
     Ok(if whole.is_empty() { first } else { whole.freeze() })
 }
 

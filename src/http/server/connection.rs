@@ -25,7 +25,7 @@ use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
 use super::proxying::ProxyInfo;
 use super::wire::{HttpConnectionState, HttpSocketAdapter, LongQuery};
 use super::{admission, upload};
-use crate::api_code::quoted;
+use crate::api_code::truncate_input;
 use crate::http::consistency;
 use crate::http::dialect::{Dialect, error_reply};
 use crate::http::expensive;
@@ -102,8 +102,8 @@ async fn handle_one_request(
     let in_flight = InFlightGuard::new(services);
     let (head, body) = request.into_parts();
     let found = match router::find(&head.method, head.uri.path()) {
-        RouteMatch::Route(_, route, _) | RouteMatch::OtherMethod(route) if !port.serves_route(route) => {
-            RouteMatch::Nothing
+        RouteMatch::Route(_, route, _) | RouteMatch::MethodNotAllowed(route) if !port.serves_route(route) => {
+            RouteMatch::NotFound
         }
         found => found,
     };
@@ -111,13 +111,13 @@ async fn handle_one_request(
         tracing::enabled!(tracing::Level::DEBUG).then(|| (head.method.clone(), head.uri.path().to_owned()));
     let long_query = exchange.take_long_query();
     let mut read = BodyReadProgress {
-        announced: Some(0),
-        to_the_end: body.is_end_stream(),
+        content_length: Some(0),
+        is_complete: body.is_end_stream(),
     };
     let mut reply = match check_head_limits(&head, long_query) {
-        Err(refusal) => refusal.into_reply(found),
+        Err(rejection) => rejection.into_reply(found),
         Ok(long_query) => match read_form(services, found, body, &head.headers, &mut read).await {
-            Err(refusal) => refusal.into_reply(found),
+            Err(rejection) => rejection.into_reply(found),
             Ok((body, upload)) => {
                 let request = Request {
                     proxying: ProxyInfo::from_headers(
@@ -137,14 +137,14 @@ async fn handle_one_request(
             }
         },
     };
-    if !read.to_the_end {
+    if !read.is_complete {
         reply
             .headers_mut()
             .insert(CONNECTION, HeaderValue::from_static("close"));
     }
     let ended = clock::now();
     drop(in_flight);
-    log(&logged, peer, &reply, ended.saturating_duration_since(started));
+    log_request(&logged, peer, &reply, ended.saturating_duration_since(started));
     let position = if let RouteMatch::Route(position, ..) = found {
         Some(position)
     } else {
@@ -155,12 +155,12 @@ async fn handle_one_request(
         reply.status().as_u16(),
         ended.saturating_duration_since(started),
     );
-    exchange.end_request(read.announced.filter(|_| read.to_the_end), ended);
+    exchange.end_request(read.content_length.filter(|_| read.is_complete), ended);
     reply
 }
 
 /// Logs each request at level debug, without the query, which may contain contents or secrets.
-fn log(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply, took: Duration) {
+fn log_request(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply, took: Duration) {
     if let Some((method, path)) = request {
         tracing::debug!(
             %peer, %method, path, status = reply.status().as_u16(), us = took.as_micros(), "http.request"
@@ -232,33 +232,33 @@ async fn read_form(
     if body.is_end_stream() || !upload::is_file_upload(route, headers) {
         return Ok((read_body(body, headers, read).await?, None));
     }
-    read.announced = declared_length(headers).map(|length| length as u64);
+    read.content_length = declared_length(headers).map(|length| length as u64);
     let (rest, upload) = upload::receive(services, body, headers).await?;
-    read.to_the_end = true;
+    read.is_complete = true;
     Ok((rest, Some(upload)))
 }
 
-/// The response to a request whose handler has failed. `rights` is set if the handler has checked permissions.
+/// The response to a request whose handler has failed. `permissions` is set if the handler has checked permissions.
 fn handler_error_reply(
     route: &Route,
     path: &str,
-    rights: Option<&CallerPermissions>,
+    permissions: Option<&CallerPermissions>,
     error: &Error,
 ) -> Reply {
     let Error::Denied(denied) = *error else {
         return error_reply(route.dialect, error);
     };
-    if let Some(rights) = rights {
-        rights.record_rejected(denied);
+    if let Some(permissions) = permissions {
+        permissions.record_rejected(denied);
     }
     guard::denied_reply(route, path, denied)
 }
 
 /// Calls the handler of a route, unless the registry currently rejects such requests.
-fn handle(call: Call<'_>) -> Result<HandlerOutput> {
+fn call_handler(call: Call<'_>) -> Result<HandlerOutput> {
     let route = call.route;
-    if route.needs == RequiredData::Registry
-        && let Some((status, text)) = naming_rejection(call.services, call.request, route.verb == Verb::Get)
+    if route.required_data == RequiredData::Registry
+        && let Some((status, text)) = naming_rejection(call.services, call.request, route.method == Verb::Get)
     {
         return Ok(HandlerOutput::Ready(route.dialect.rejection_reply(status, &text)));
     }
@@ -276,38 +276,38 @@ async fn admit_and_handle(
 ) -> Reply {
     let (route, head_only) = match found {
         RouteMatch::Route(_, route, head_only) => (route, head_only),
-        RouteMatch::OtherMethod(route) => return wrong_method_reply(route, &request),
-        RouteMatch::Nothing => return not_found_reply(&request),
+        RouteMatch::MethodNotAllowed(route) => return wrong_method_reply(route, &request),
+        RouteMatch::NotFound => return not_found_reply(&request),
     };
     let (tally, client) = (
         count_client_request(services, route, &request),
         admission::admission_client(&request),
     );
-    if matches!(route.needs, RequiredData::Log | RequiredData::Leader)
+    if matches!(route.required_data, RequiredData::Log | RequiredData::Leader)
         && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
     {
         return error_reply(route.dialect, &not_yet);
     }
-    let params = match params(route, &request) {
+    let params = match parse_params(route, &request) {
         Ok(params) => params,
         Err(error) => return error_reply(route.dialect, &error),
     };
-    let ((who, authorization), mut refusal) =
+    let ((who, authorization), mut rejection) =
         match guard::authorize_request(services, route, &request, &params).await {
             Ok(admitted) => (admitted, None),
-            Err(refusal) => ((Identity::Nobody, None), Some(refusal)),
+            Err(rejection) => ((Identity::Anonymous, None), Some(rejection)),
         };
     let mut call = new_call(services, route, &request, params, who, authorization);
-    refusal = refusal.or_else(|| crate::http::cross_site::cross_site_rejection(&call));
+    rejection = rejection.or_else(|| crate::http::cross_site::cross_site_rejection(&call));
     // A flood of unauthorized requests is throttled like any other traffic. This rare path is boxed to keep
     // the future small.
     let admission = &services.clients.admission;
-    if admission.is_needed() {
-        let waited = Box::pin(admission::wait(&call, slot, tally)).await;
-        refusal = refusal.or(waited.map(|waited| call.waited = waited).err());
+    if admission.is_throttling_active() {
+        let waited = Box::pin(admission::wait_for_admission(&call, slot, tally)).await;
+        rejection = rejection.or(waited.map(|waited| call.queue_time = waited).err());
     }
-    if let Some(refusal) = refusal {
-        return *refusal;
+    if let Some(rejection) = rejection {
+        return *rejection;
     }
     if let Err(lagging) = consistency::check_not_lagging(&call) {
         return error_reply(route.dialect, &lagging);
@@ -317,21 +317,21 @@ async fn admit_and_handle(
     {
         return error_reply(route.dialect, &error);
     }
-    let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
-    let rights = guard::is_checked_by_handler(&call).then(|| call.permissions());
-    let called = catch_unwind(AssertUnwindSafe(|| handle(call)));
+    let audited = guard::is_audited(route).then(|| (call.identity.clone(), guard::trusted_client_ip(&request)));
+    let permissions = guard::is_checked_by_handler(&call).then(|| call.permissions());
+    let called = catch_unwind(AssertUnwindSafe(|| call_handler(call)));
     // The request is dropped before waiting: a long poll may last half a minute, and its body may have 32 MiB.
     let uri = request.uri.clone();
     drop(request);
     let result = match called {
         Ok(Ok(HandlerOutput::Ready(reply))) => Ok(Ok(reply)),
-        Ok(Ok(HandlerOutput::Later(reply))) => catch_panic(reply).await,
+        Ok(Ok(HandlerOutput::Pending(reply))) => catch_panic(reply).await,
         Ok(Err(error)) => Ok(Err(error)),
         Err(_panic) => Err(()),
     };
     let result = result.unwrap_or_else(|()| Err(handler_panic_error(services, route)));
     let reply =
-        result.unwrap_or_else(|error| handler_error_reply(route, uri.path(), rights.as_ref(), &error));
+        result.unwrap_or_else(|error| handler_error_reply(route, uri.path(), permissions.as_ref(), &error));
     finish_request(services, route, reply, audited, client, tally, head_only)
 }
 
@@ -341,7 +341,7 @@ fn new_call<'a>(
     route: &'static Route,
     request: &'a Request,
     params: Params<'a>,
-    who: Identity,
+    identity: Identity,
     authorization: Option<Authorization>,
 ) -> Call<'a> {
     Call {
@@ -349,8 +349,8 @@ fn new_call<'a>(
         route,
         request,
         params,
-        who,
-        waited: Duration::ZERO,
+        identity,
+        queue_time: Duration::ZERO,
         authorization,
     }
 }
@@ -366,11 +366,11 @@ fn finish_request(
     head_only: bool,
 ) -> Reply {
     if let Some((who, from)) = audited {
-        let (user, method, status) = (who.name(), route.verb.as_str(), reply.status().as_u16());
+        let (user, method, status) = (who.name(), route.method.as_str(), reply.status().as_u16());
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
     let admission = &services.clients.admission;
-    admission.charge(client, tally, expensive::cost(&reply));
+    admission.charge(client, tally, expensive::response_cost(&reply));
     if head_only {
         reply::without_body(reply)
     } else {
@@ -381,21 +381,21 @@ fn finish_request(
 /// Counts the request for the list of the busiest clients.
 fn count_client_request(services: &Services, route: &'static Route, request: &Request) -> ClientCounterKey {
     let counted = CountedRequest {
-        from: guard::address(request),
+        from: guard::trusted_client_ip(request),
         client: request.header("user-agent").unwrap_or_default(),
-        application: request.application(),
-        asked: (route.verb.as_str(), route.path),
+        application: request.application_name(),
+        operation: (route.method.as_str(), route.path),
         is_write: admission::is_write(route),
     };
-    services.clients.busiest.count(&counted, clock::now())
+    services.clients.request_stats.record_request(&counted, clock::now())
 }
 
-fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
-    let params = request.params()?.of(route.dialect.version());
+fn parse_params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
+    let params = request.params()?.with_api_version(route.dialect.version());
     if route.rejects_ambiguous_params()
         && let Some(name) = params.first_ambiguous_param()
     {
-        let text = format!("Param '{}' is illegal, it must be a single text.", quoted(name));
+        let text = format!("Param '{}' is illegal, it must be a single text.", truncate_input(name));
         return Err(Error::Invalid(text));
     }
     Ok(params)
@@ -436,8 +436,8 @@ fn wrong_method_reply(route: &Route, request: &Request) -> Reply {
 fn not_found_reply(request: &Request) -> Reply {
     let path = request.uri.path();
     if strip_context_path(path).starts_with("/v1/ns/") {
-        let (method, path) = (request.method.as_str(), quoted(path));
-        let text = format!("no such api:{}:{path}", quoted(method));
+        let (method, path) = (request.method.as_str(), truncate_input(path));
+        let text = format!("no such api:{}:{path}", truncate_input(method));
         return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT), text);
     }
     if is_ai_path(strip_context_path(path)) {
@@ -451,8 +451,8 @@ fn not_found_reply(request: &Request) -> Reply {
     let message = if strip_context_path(path).starts_with("/v3/") {
         format!(
             "No endpoint {} {}.",
-            quoted(request.method.as_str()),
-            quoted(path)
+            truncate_input(request.method.as_str()),
+            truncate_input(path)
         )
     } else {
         "No message available".to_owned()

@@ -18,7 +18,7 @@ use crate::service::clients::admission::ConnectionSlot;
 use engine::clock;
 use engine::listener::ACCEPTS_PER_YIELD;
 use engine::metrics::process;
-use engine::open_files::{OpenFile, OpenFiles, Protocol};
+use engine::open_files::{FileDescriptorPermit, OpenFiles, Protocol};
 use engine::shutdown::Shutdown;
 use engine::tls::{TLS_HANDSHAKE_BYTE, Tls};
 
@@ -97,13 +97,13 @@ pub async fn serve(
         let (services, ending) = (Arc::clone(&services), shutdown.clone());
         let Some(tls) = tls.clone() else {
             drop(shutdown.spawn(async move {
-                connection::serve(socket, peer, port, &open.seat, services, ending).await;
+                connection::serve(socket, peer, port, &open.admission_slot, services, ending).await;
                 drop(open);
             }));
             continue;
         };
         drop(shutdown.spawn(async move {
-            serve_tls_or_plaintext(socket, &tls, peer, port, &open.seat, services, ending).await;
+            serve_tls_or_plaintext(socket, &tls, peer, port, &open.admission_slot, services, ending).await;
             drop(open);
         }));
     }
@@ -120,15 +120,15 @@ async fn serve_tls_or_plaintext(
     ending: Shutdown,
 ) {
     match tokio::time::timeout(HEAD_TIMEOUT, detect_and_accept_tls(socket, tls)).await {
-        Ok(Ok(MaybeTlsStream::Yes(stream))) => {
+        Ok(Ok(MaybeTlsStream::Tls(stream))) => {
             connection::serve(*stream, peer, port, slot, services, ending).await
         }
-        Ok(Ok(MaybeTlsStream::No(stream)))
+        Ok(Ok(MaybeTlsStream::Plaintext(stream)))
             if tls.is_required() && !peer.ip().to_canonical().is_loopback() =>
         {
             reject_plaintext(stream).await;
         }
-        Ok(Ok(MaybeTlsStream::No(stream))) => {
+        Ok(Ok(MaybeTlsStream::Plaintext(stream))) => {
             connection::serve(stream, peer, port, slot, services, ending).await
         }
         Ok(Err(error)) => tracing::debug!(%peer, %error, "TLS handshake failed"),
@@ -138,35 +138,35 @@ async fn serve_tls_or_plaintext(
 
 /// Rejects a plaintext request, which may contain a password, and closes the connection.
 async fn reject_plaintext(mut socket: TcpStream) {
-    let answer = async {
+    let response = async {
         socket.write_all(TLS_REQUIRED_RESPONSE).await?;
         socket.shutdown().await?;
         // If the request were left unread, the OS would discard the response.
         tokio::io::copy(&mut (&mut socket).take(DRAIN_BYTES_MAX), &mut tokio::io::sink()).await
     };
     // The client may have disconnected, or may keep sending.
-    let _answered = tokio::time::timeout(DRAIN_TIMEOUT, answer).await;
+    let _answered = tokio::time::timeout(DRAIN_TIMEOUT, response).await;
 }
 
 /// A TLS or plaintext connection, as detected from its first byte.
 enum MaybeTlsStream {
-    Yes(Box<TlsStream<TcpStream>>),
-    No(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+    Plaintext(TcpStream),
 }
 
 async fn detect_and_accept_tls(socket: TcpStream, tls: &Tls) -> io::Result<MaybeTlsStream> {
     let mut first = [0];
     if socket.peek(&mut first).await? == 1 && first == [TLS_HANDSHAKE_BYTE] {
-        return Ok(MaybeTlsStream::Yes(Box::new(tls.accept(socket).await?)));
+        return Ok(MaybeTlsStream::Tls(Box::new(tls.accept(socket).await?)));
     }
-    Ok(MaybeTlsStream::No(socket))
+    Ok(MaybeTlsStream::Plaintext(socket))
 }
 
 /// Counts a connection while it is open, no matter how its task ends.
 struct OpenConnectionGuard {
     services: Arc<Services>,
-    seat: ConnectionSlot,
-    _file: OpenFile,
+    admission_slot: ConnectionSlot,
+    _file: FileDescriptorPermit,
 }
 
 impl OpenConnectionGuard {
@@ -184,10 +184,10 @@ impl OpenConnectionGuard {
         // From here on the connection is counted, and dropping this value undoes it.
         let this = OpenConnectionGuard {
             services: Arc::clone(services),
-            seat: services.clients.admission.connection_slot(peer.ip()),
+            admission_slot: services.clients.admission.connection_slot(peer.ip()),
             _file: file,
         };
-        if open >= this.seat.held.effective_limit(connections_max) as u64 {
+        if open >= this.admission_slot.counted.effective_limit(connections_max) as u64 {
             return Err(format!(
                 "the connection limit of {connections_max} is reached (RNACOS_HTTP_CONNECTIONS_MAX; default: the \
                  open file limit minus 1024)"
@@ -225,7 +225,7 @@ fn is_client_error(error: &io::Error) -> bool {
 #[derive(Debug, Default)]
 struct RejectionLogLimiter {
     next: Option<Instant>,
-    silent: u64,
+    suppressed: u64,
 }
 
 impl RejectionLogLimiter {
@@ -233,11 +233,11 @@ impl RejectionLogLimiter {
     /// suppressed since the last line, if any.
     fn record_rejection(&mut self, now: Instant) -> Option<Option<u64>> {
         if self.next.is_some_and(|next| now < next) {
-            self.silent += 1;
+            self.suppressed += 1;
             return None;
         }
         self.next = Some(now + REJECTION_LOG_INTERVAL);
-        Some(Some(std::mem::take(&mut self.silent)).filter(|silent| *silent > 0))
+        Some(Some(std::mem::take(&mut self.suppressed)).filter(|silent| *silent > 0))
     }
 }
 
@@ -258,13 +258,13 @@ mod tests {
 
     #[test]
     fn rejection_is_complete_response() {
-        for answer in [TOO_MANY_CONNECTIONS_RESPONSE, TLS_REQUIRED_RESPONSE] {
-            assert_complete_response(answer);
+        for response in [TOO_MANY_CONNECTIONS_RESPONSE, TLS_REQUIRED_RESPONSE] {
+            assert_complete_response(response);
         }
     }
 
-    fn assert_complete_response(answer: &[u8]) {
-        let text = std::str::from_utf8(answer).unwrap();
+    fn assert_complete_response(response: &[u8]) {
+        let text = std::str::from_utf8(response).unwrap();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
         let length: usize = head
             .split("content-length: ")

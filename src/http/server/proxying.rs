@@ -16,7 +16,7 @@ pub(in crate::http) enum ProxyInfo {
     /// A trusted proxy has opened the connection and reports this address of the client.
     Forwarded(IpAddr),
     /// A trusted address opened the connection without a forwarding header: a NAT gateway.
-    Translated,
+    Nat,
 }
 
 impl ProxyInfo {
@@ -60,7 +60,7 @@ impl ProxyInfo {
                 break;
             }
         }
-        client.map_or(ProxyInfo::Translated, ProxyInfo::Forwarded)
+        client.map_or(ProxyInfo::Nat, ProxyInfo::Forwarded)
     }
 }
 
@@ -117,10 +117,10 @@ mod tests {
             of("10.0.0.1", &[("x-forwarded-for", "nonsense, 10.0.0.2")]),
             client("10.0.0.2")
         );
-        assert_eq!(of("10.0.0.1", &[]), ProxyInfo::Translated);
+        assert_eq!(of("10.0.0.1", &[]), ProxyInfo::Nat);
         assert_eq!(
             of("10.0.0.1", &[("x-forwarded-for", "unknown")]),
-            ProxyInfo::Translated
+            ProxyInfo::Nat
         );
         assert_eq!(
             ProxyInfo::from_headers(&HeaderMap::new(), IpAddr::from([10, 0, 0, 1]), &[]),

@@ -93,7 +93,7 @@ pub(super) async fn receive(
         }
         if waiting.len() >= WRITE_CHUNK_BYTES {
             bytes += waiting.len();
-            (file, waiting) = write(file, waiting).await.map_err(|error| failed(&error))?;
+            (file, waiting) = write_chunk(file, waiting).await.map_err(|error| failed(&error))?;
         }
         if body.is_end_stream() {
             break;
@@ -101,12 +101,12 @@ pub(super) async fn receive(
     }
     let rest = cutter.finish(&mut waiting);
     bytes += waiting.len();
-    (file, _) = write(file, waiting).await.map_err(|error| failed(&error))?;
+    (file, _) = write_chunk(file, waiting).await.map_err(|error| failed(&error))?;
     Ok((rest.into(), Upload::new(file, bytes as u64)))
 }
 
 /// Writes a chunk of the upload on a blocking thread. Returns the file and the emptied buffer.
-async fn write(mut file: File, mut bytes: Vec<u8>) -> io::Result<(File, Vec<u8>)> {
+async fn write_chunk(mut file: File, mut bytes: Vec<u8>) -> io::Result<(File, Vec<u8>)> {
     let written = tokio::task::spawn_blocking(move || {
         file.write_all(&bytes)?;
         bytes.clear();

@@ -62,16 +62,16 @@ pub(in crate::http) enum LongQuery {
 pub(in crate::http) struct HttpConnectionState {
     phase: AtomicU8,
     /// Bytes passed to hyper since the start of this request.
-    handed: AtomicU64,
+    forwarded_bytes: AtomicU64,
     /// Length of this request's head; 0 if unknown.
     head: AtomicU64,
     /// True if the next byte is known to be the start of a request.
-    in_step: AtomicBool,
+    is_at_request_boundary: AtomicBool,
     /// True if a response was sent before the request body was read.
     unread: AtomicBool,
     /// Start of the current phase, in milliseconds since the connection was accepted.
     since_ms: AtomicU64,
-    born: Instant,
+    created: Instant,
     has_long_query: AtomicBool,
     long_query: Mutex<Option<LongQuery>>,
 }
@@ -87,12 +87,12 @@ impl HttpConnectionState {
     pub(in crate::http) fn new(now: Instant) -> HttpConnectionState {
         HttpConnectionState {
             phase: AtomicU8::new(PHASE_READING_HEAD),
-            handed: AtomicU64::new(0),
+            forwarded_bytes: AtomicU64::new(0),
             head: AtomicU64::new(0),
-            in_step: AtomicBool::new(true),
+            is_at_request_boundary: AtomicBool::new(true),
             unread: AtomicBool::new(false),
             since_ms: AtomicU64::new(0),
-            born: now,
+            created: now,
             has_long_query: AtomicBool::new(false),
             long_query: Mutex::new(None),
         }
@@ -102,17 +102,17 @@ impl HttpConnectionState {
     pub(in crate::http) fn begin_request(&self) {
         if self.phase.swap(PHASE_SERVING, Relaxed) != PHASE_READING_HEAD {
             // The head was already in hyper's buffer, so the client uses pipelining.
-            self.in_step.store(false, Relaxed);
+            self.is_at_request_boundary.store(false, Relaxed);
         }
     }
 
     /// Called when the response is ready. `body` is the declared length of the request body, if it was read to the end.
     pub(in crate::http) fn end_request(&self, body: Option<u64>, now: Instant) {
         match body {
-            Some(length) if self.handed.load(Relaxed) == self.head.load(Relaxed) + length => {}
-            Some(_) => self.in_step.store(false, Relaxed),
+            Some(length) if self.forwarded_bytes.load(Relaxed) == self.head.load(Relaxed) + length => {}
+            Some(_) => self.is_at_request_boundary.store(false, Relaxed),
             None => {
-                self.in_step.store(false, Relaxed);
+                self.is_at_request_boundary.store(false, Relaxed);
                 self.unread.store(true, Relaxed);
             }
         }
@@ -137,7 +137,7 @@ impl HttpConnectionState {
     }
 
     fn set_phase_start(&self, now: Instant) {
-        let elapsed = now.saturating_duration_since(self.born).as_millis();
+        let elapsed = now.saturating_duration_since(self.created).as_millis();
         self.since_ms
             .store(u64::try_from(elapsed).unwrap_or(u64::MAX), Relaxed);
     }
@@ -149,7 +149,7 @@ impl HttpConnectionState {
             PHASE_READING_HEAD => HEAD_TIMEOUT,
             _ => return None,
         };
-        Some(self.born + Duration::from_millis(self.since_ms.load(Relaxed)) + wait)
+        Some(self.created + Duration::from_millis(self.since_ms.load(Relaxed)) + wait)
     }
 }
 
@@ -157,8 +157,8 @@ impl HttpConnectionState {
 #[derive(Debug)]
 pub(in crate::http) struct HttpSocketAdapter<S> {
     socket: S,
-    exchange: Arc<HttpConnectionState>,
-    mode: Mode,
+    state: Arc<HttpConnectionState>,
+    mode: ReadMode,
     timer: Pin<Box<Sleep>>,
     lingered: usize,
     closing: bool,
@@ -167,24 +167,24 @@ pub(in crate::http) struct HttpSocketAdapter<S> {
 }
 
 #[derive(Debug)]
-enum Mode {
+enum ReadMode {
     /// Bytes are passed on unchanged.
     Pass,
     /// The request line of a POST or PUT is being read.
-    Gather(PartialRequestLine),
+    BufferLine(PartialRequestLine),
     /// The bytes read so far are passed to hyper, from this offset on.
-    Give(Vec<u8>, usize),
+    Replay(Vec<u8>, usize),
     /// The request was rejected. Its remaining bytes are discarded.
     Refused,
 }
 
 impl<S> HttpSocketAdapter<S> {
-    pub(in crate::http) fn new(socket: S, exchange: Arc<HttpConnectionState>) -> HttpSocketAdapter<S> {
-        let timer = Box::pin(tokio::time::sleep_until(exchange.born + HEAD_TIMEOUT));
+    pub(in crate::http) fn new(socket: S, state: Arc<HttpConnectionState>) -> HttpSocketAdapter<S> {
+        let timer = Box::pin(tokio::time::sleep_until(state.created + HEAD_TIMEOUT));
         HttpSocketAdapter {
             socket,
-            exchange,
-            mode: Mode::Pass,
+            state,
+            mode: ReadMode::Pass,
             timer,
             lingered: 0,
             closing: false,
@@ -195,7 +195,7 @@ impl<S> HttpSocketAdapter<S> {
     /// Checks the timeout while nothing arrives. `Ready` if it has expired; hyper then sees the end of the connection.
     fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
-            let Some(deadline) = self.exchange.deadline() else {
+            let Some(deadline) = self.state.deadline() else {
                 return Poll::Pending;
             };
             // The timer is extended only when it fires, and shortened only when a request head begins, so a
@@ -213,20 +213,20 @@ impl<S> HttpSocketAdapter<S> {
 
     /// Checks whether these bytes start a request whose line must be read here.
     fn detect_long_line(&mut self, fresh: &[u8]) -> Option<PartialRequestLine> {
-        let exchange = &self.exchange;
+        let exchange = &self.state;
         let first = match exchange.phase.load(Relaxed) {
             PHASE_IDLE => true,
-            PHASE_READING_HEAD => exchange.handed.load(Relaxed) == 0,
+            PHASE_READING_HEAD => exchange.forwarded_bytes.load(Relaxed) == 0,
             _ => false,
         };
         if !first {
-            exchange.handed.fetch_add(fresh.len() as u64, Relaxed);
+            exchange.forwarded_bytes.fetch_add(fresh.len() as u64, Relaxed);
             return None;
         }
         if exchange.phase.swap(PHASE_READING_HEAD, Relaxed) == PHASE_IDLE {
             exchange.set_phase_start(clock::now());
         }
-        if exchange.in_step.load(Relaxed) && is_start_of_long_line(fresh) {
+        if exchange.is_at_request_boundary.load(Relaxed) && is_start_of_long_line(fresh) {
             return Some(PartialRequestLine {
                 bytes: fresh.to_vec(),
                 searched: fresh.len(),
@@ -234,13 +234,13 @@ impl<S> HttpSocketAdapter<S> {
                 permit: None,
             });
         }
-        exchange.handed.store(fresh.len() as u64, Relaxed);
+        exchange.forwarded_bytes.store(fresh.len() as u64, Relaxed);
         exchange.head.store(head_length(fresh), Relaxed);
         None
     }
 
     /// Handles more bytes of a long line, or its end.
-    fn advance_long_line(&mut self, mut line: PartialRequestLine) -> Mode {
+    fn advance_long_line(&mut self, mut line: PartialRequestLine) -> ReadMode {
         if line.end.is_none() {
             let end = line
                 .bytes
@@ -259,7 +259,7 @@ impl<S> HttpSocketAdapter<S> {
             if end <= SHORT_LINE_BYTES_MAX || complete {
                 return self.on_line_complete(line, end);
             }
-            return Mode::Gather(line);
+            return ReadMode::BufferLine(line);
         }
         line.searched = line.bytes.len();
         if line.searched > LONG_LINE_BYTES_MAX {
@@ -271,26 +271,26 @@ impl<S> HttpSocketAdapter<S> {
                 return self.reject_long_line(LongQuery::TooMany);
             }
         }
-        Mode::Gather(line)
+        ReadMode::BufferLine(line)
     }
 
-    fn on_line_complete(&mut self, line: PartialRequestLine, end: usize) -> Mode {
+    fn on_line_complete(&mut self, line: PartialRequestLine, end: usize) -> ReadMode {
         let bytes = match split_query(&line.bytes, end) {
             Some((without, query)) if end > SHORT_LINE_BYTES_MAX => {
-                self.exchange.put_long_query(LongQuery::Query(query));
+                self.state.put_long_query(LongQuery::Query(query));
                 without
             }
             _ => line.bytes,
         };
-        self.exchange.handed.store(bytes.len() as u64, Relaxed);
-        self.exchange.head.store(head_length(&bytes), Relaxed);
-        Mode::Give(bytes, 0)
+        self.state.forwarded_bytes.store(bytes.len() as u64, Relaxed);
+        self.state.head.store(head_length(&bytes), Relaxed);
+        ReadMode::Replay(bytes, 0)
     }
 
-    fn reject_long_line(&mut self, why: LongQuery) -> Mode {
-        self.exchange.put_long_query(why);
-        self.exchange.unread.store(true, Relaxed);
-        Mode::Give(PLACEHOLDER_REQUEST.to_vec(), 0)
+    fn reject_long_line(&mut self, reason: LongQuery) -> ReadMode {
+        self.state.put_long_query(reason);
+        self.state.unread.store(true, Relaxed);
+        ReadMode::Replay(PLACEHOLDER_REQUEST.to_vec(), 0)
     }
 }
 
@@ -301,7 +301,7 @@ impl<S: AsyncRead + Unpin> HttpSocketAdapter<S> {
         match Pin::new(&mut self.socket).poll_read(cx, &mut read) {
             Poll::Ready(Ok(())) if read.filled().is_empty() => {
                 // The client has closed the connection within the line. hyper receives what has arrived.
-                self.mode = Mode::Give(line.bytes, 0);
+                self.mode = ReadMode::Replay(line.bytes, 0);
                 Poll::Ready(Ok(()))
             }
             Poll::Ready(Ok(())) => {
@@ -311,7 +311,7 @@ impl<S: AsyncRead + Unpin> HttpSocketAdapter<S> {
             }
             Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
             Poll::Pending => {
-                self.mode = Mode::Gather(line);
+                self.mode = ReadMode::BufferLine(line);
                 Poll::Pending
             }
         }
@@ -322,8 +322,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for HttpSocketAdapter<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = self.get_mut();
         loop {
-            match std::mem::replace(&mut wire.mode, Mode::Pass) {
-                Mode::Pass => {
+            match std::mem::replace(&mut wire.mode, ReadMode::Pass) {
+                ReadMode::Pass => {
                     let before = buf.filled().len();
                     match Pin::new(&mut wire.socket).poll_read(cx, buf) {
                         Poll::Ready(Ok(())) => {}
@@ -340,24 +340,24 @@ impl<S: AsyncRead + Unpin> AsyncRead for HttpSocketAdapter<S> {
                     buf.set_filled(before);
                     wire.mode = wire.advance_long_line(line);
                 }
-                Mode::Gather(line) => match wire.poll_long_line(cx, line) {
+                ReadMode::BufferLine(line) => match wire.poll_long_line(cx, line) {
                     Poll::Ready(Ok(())) => {}
                     Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
                     Poll::Pending => return wire.poll_timeout(cx),
                 },
-                Mode::Give(bytes, from) => {
+                ReadMode::Replay(bytes, from) => {
                     let rest = bytes.get(from..).unwrap_or_default();
                     let now = rest.len().min(buf.remaining());
                     buf.put_slice(rest.get(..now).unwrap_or_default());
                     if now < rest.len() {
-                        wire.mode = Mode::Give(bytes, from + now);
-                    } else if wire.exchange.unread.load(Relaxed) {
-                        wire.mode = Mode::Refused;
+                        wire.mode = ReadMode::Replay(bytes, from + now);
+                    } else if wire.state.unread.load(Relaxed) {
+                        wire.mode = ReadMode::Refused;
                     }
                     return Poll::Ready(Ok(()));
                 }
-                Mode::Refused => {
-                    wire.mode = Mode::Refused;
+                ReadMode::Refused => {
+                    wire.mode = ReadMode::Refused;
                     return Poll::Pending;
                 }
             }
@@ -368,16 +368,16 @@ impl<S: AsyncRead + Unpin> AsyncRead for HttpSocketAdapter<S> {
 impl<S: AsyncWrite + Unpin> HttpSocketAdapter<S> {
     /// True while hyper writes an error of its own: it has received a head, but no handler was called.
     fn is_hyper_error(&mut self, bytes: &[u8]) -> bool {
-        if self.replacement.is_none() && self.exchange.phase.load(Relaxed) == PHASE_READING_HEAD {
-            self.replacement = hyper_errors::add_error_explanation(bytes).map(|answer| (answer, 0));
+        if self.replacement.is_none() && self.state.phase.load(Relaxed) == PHASE_READING_HEAD {
+            self.replacement = hyper_errors::add_error_explanation(bytes).map(|response| (response, 0));
         }
         self.replacement.is_some()
     }
 
     /// Writes the replacement, then reports that hyper's `length` bytes were written.
     fn poll_replacement(&mut self, cx: &mut Context<'_>, length: usize) -> Poll<io::Result<usize>> {
-        while let Some((answer, written)) = &mut self.replacement
-            && let Some(rest @ [_, ..]) = answer.get(*written..)
+        while let Some((response, written)) = &mut self.replacement
+            && let Some(rest @ [_, ..]) = response.get(*written..)
         {
             match ready!(Pin::new(&mut self.socket).poll_write(cx, rest))? {
                 0 => return Poll::Ready(Ok(0)),
@@ -430,7 +430,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for HttpSocketAdapter<S> {
             wire.timer.as_mut().reset(clock::now() + LINGER_TIMEOUT);
         }
         let sending =
-            wire.exchange.unread.load(Relaxed) || wire.exchange.phase.load(Relaxed) == PHASE_READING_HEAD;
+            wire.state.unread.load(Relaxed) || wire.state.phase.load(Relaxed) == PHASE_READING_HEAD;
         let mut room = [0; 16 << 10];
         while sending && wire.lingered < LINGER_BYTES_MAX && wire.timer.as_mut().poll(cx).is_pending() {
             let mut read = ReadBuf::new(&mut room);

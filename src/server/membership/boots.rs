@@ -14,11 +14,11 @@ use engine::cluster::{BootRecord, KnownBoots};
 
 /// Loads the boot numbers (counts of process starts) that the previous run stored for the members.
 pub(crate) fn load(dir: &Path) -> Result<KnownBoots, storage::StorageError> {
-    let bytes = storage::read_whole_file(&path(dir))?.unwrap_or_default();
+    let bytes = storage::read_whole_file(&boots_file_path(dir))?.unwrap_or_default();
     Ok(KnownBoots::new(
         String::from_utf8_lossy(&bytes)
             .lines()
-            .filter_map(parse)
+            .filter_map(parse_line)
             .collect(),
     ))
 }
@@ -28,7 +28,7 @@ pub(crate) async fn persist_on_change(starts: KnownBoots, dir: PathBuf) {
     let mut changes = starts.subscribe_to_changes();
     while changes.changed().await.is_ok() {
         let text: String = starts.list().iter().map(format_line).collect();
-        let path = path(&dir);
+        let path = boots_file_path(&dir);
         let written = run_blocking(move || storage::write_file_atomically(&path, text.as_bytes())).await;
         if let Err(error) = written.and_then(|written| Ok(written?)) {
             tracing::warn!(
@@ -40,7 +40,7 @@ pub(crate) async fn persist_on_change(starts: KnownBoots, dir: PathBuf) {
     }
 }
 
-fn path(dir: &Path) -> PathBuf {
+fn boots_file_path(dir: &Path) -> PathBuf {
     dir.join("starts")
 }
 
@@ -54,7 +54,7 @@ fn format_line(start: &BootRecord) -> String {
     format!("{} {:016x} {} {process:016x}\n", node.0, incarnation.0, boot.0)
 }
 
-fn parse(line: &str) -> Option<BootRecord> {
+fn parse_line(line: &str) -> Option<BootRecord> {
     let mut fields = line.split(' ');
     let start = BootRecord {
         node: NodeId(fields.next()?.parse().ok()?),
@@ -78,13 +78,13 @@ mod tests {
             process: 0xab,
         };
         assert_eq!(format_line(&start), "3 ffffffffffffffff 12 00000000000000ab\n");
-        assert_eq!(parse(format_line(&start).trim_end()), Some(start));
+        assert_eq!(parse_line(format_line(&start).trim_end()), Some(start));
         for bad in ["", "3", "3 ff 12", "3 ff 12 ab more", "x ff 12 ab"] {
-            assert_eq!(parse(bad), None, "{bad}");
+            assert_eq!(parse_line(bad), None, "{bad}");
         }
         let dir = tempfile::tempdir().expect("a folder");
         assert!(load(dir.path()).expect("read").list().is_empty());
-        std::fs::write(path(dir.path()), format!("{}torn", format_line(&start))).expect("a file");
+        std::fs::write(boots_file_path(dir.path()), format!("{}torn", format_line(&start))).expect("a file");
         assert_eq!(load(dir.path()).expect("read").list(), [start]);
     }
 }

@@ -12,8 +12,8 @@ use raft::{Boot, Change, Incarnation, Member, NodeId};
 use tokio::time::Instant;
 
 use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
-use super::peers::Peers;
-use crate::http::Startup;
+use super::peers::PeerHandler;
+use crate::http::StartupState;
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{
@@ -21,7 +21,7 @@ use engine::cluster::{
     HandshakeError, HandshakeRejection, Identity, LocalIdentity, PeerClient, PeerServer,
 };
 use engine::error::with_causes;
-use engine::listener::{Listener, ListenerSettings, Unimplemented};
+use engine::listener::{Listener, ListenerSettings, UnimplementedHandler};
 use engine::settings;
 use engine::shutdown::Shutdown;
 
@@ -48,15 +48,15 @@ pub(crate) enum BootstrapDecision {
 
 /// The probed state of a node in `RNACOS_RAFT_MEMBERS`.
 enum NodeState {
-    Cluster,
-    Nothing,
-    Silence(String),
+    InCluster,
+    NoCluster,
+    Unreachable(String),
 }
 
 /// Listens on the peer port while this node is not part of a cluster. It responds that there is no cluster, and detects
 /// existing clusters that list this node.
 pub(crate) struct BootstrapListener {
-    pub(crate) peers: Arc<Peers>,
+    pub(crate) peers: Arc<PeerHandler>,
     shutdown: Shutdown,
     port: ListenerSettings,
 }
@@ -79,9 +79,9 @@ impl BootstrapListener {
             address: settings.node_address.clone(),
             ..Identity::operator()
         });
-        let peers = Peers::new(local.clone());
+        let peers = PeerHandler::new(local.clone());
         let server = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
-        grpc.serve_until_shutdown(Some(Arc::new(server)), Arc::new(Unimplemented), &shutdown);
+        grpc.serve_until_shutdown(Some(Arc::new(server)), Arc::new(UnimplementedHandler), &shutdown);
         BootstrapListener {
             peers,
             shutdown,
@@ -104,9 +104,9 @@ impl BootstrapListener {
 pub(crate) async fn decide_bootstrap(
     settings: &settings::Cluster,
     token: &ClusterToken,
-    peers: &Peers,
+    peers: &PeerHandler,
     may_found: bool,
-    startup: &Startup,
+    startup: &StartupState,
 ) -> anyhow::Result<BootstrapDecision> {
     let others = settings
         .members
@@ -114,7 +114,7 @@ pub(crate) async fn decide_bootstrap(
         .filter(|one| **one != settings.node_address);
     let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
-    let conflicts = peers.conflicts();
+    let conflicts = peers.watch_conflicts();
     let started = clock::now();
     let mut next_log = started;
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
@@ -123,9 +123,9 @@ pub(crate) async fn decide_bootstrap(
         let mut waits_for = Vec::new();
         for address in &others {
             match probe_node(address, settings, token).await? {
-                NodeState::Cluster => return Ok(BootstrapDecision::Member((*address).clone())),
-                NodeState::Nothing => {}
-                NodeState::Silence(why) => waits_for.push(format!("{address} ({why})")),
+                NodeState::InCluster => return Ok(BootstrapDecision::Member((*address).clone())),
+                NodeState::NoCluster => {}
+                NodeState::Unreachable(reason) => waits_for.push(format!("{address} ({reason})")),
             }
         }
         let conflict = conflicts.borrow().clone();
@@ -146,12 +146,12 @@ pub(crate) async fn decide_bootstrap(
                 waits_for.join(", ")
             ),
         });
-        log_state(&mut next_log, &waits_for, is_first);
+        log_bootstrap_progress(&mut next_log, &waits_for, is_first);
         tokio::time::sleep(ROUND_DELAY).await;
     }
 }
 
-fn log_state(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
+fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
     if clock::now() < *next_log {
         return;
     }
@@ -177,13 +177,13 @@ async fn probe_node(
 ) -> anyhow::Result<NodeState> {
     let credentials = Credentials::new(token.clone(), CallerKind::Joiner, joining_node_identity(settings));
     match PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await {
-        Ok(_) => Ok(NodeState::Cluster),
+        Ok(_) => Ok(NodeState::InCluster),
         Err(DialError::Handshake {
             source: HandshakeError::Refused(HandshakeRejection::NotFormed { .. }),
             ..
-        }) => Ok(NodeState::Nothing),
+        }) => Ok(NodeState::NoCluster),
         Err(error) if is_permanent_error(&error) => Err(error.into()),
-        Err(error) => Ok(NodeState::Silence(with_causes(&error))),
+        Err(error) => Ok(NodeState::Unreachable(with_causes(&error))),
     }
 }
 
@@ -219,7 +219,7 @@ pub(crate) async fn replace_previous_incarnation(
                 continue;
             }
             Ok(IncarnationRemovalStep::Ask(_)) => "the leader is changing".to_owned(),
-            Err(why) => why,
+            Err(reason) => reason,
         };
         let problem = format!(
             "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow docs/operations/runbooks/majority-lost.md",
@@ -250,13 +250,13 @@ async fn remove_previous_incarnation(
         let credentials = Credentials::new(token.clone(), kind, identity);
         let client = PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await;
         let mut client = client.map_err(|error| with_causes(&error))?;
-        let answer = client.call(call, RESPONSE_TIMEOUT).await;
-        answer.map_err(|error| with_causes(&error))
+        let response = client.call(call, RESPONSE_TIMEOUT).await;
+        response.map_err(|error| with_causes(&error))
     };
     let known = match call(
         CallerKind::Joiner,
         joining_node_identity(settings),
-        &Call::WhoAreYou,
+        &Call::Identify,
     )
     .await?
     {
@@ -279,9 +279,9 @@ async fn remove_previous_incarnation(
             );
             Ok(IncarnationRemovalStep::Done)
         }
-        CallReply::Refused(refused) => match refused.why {
+        CallReply::Refused(rejected) => match rejected.reason {
             CallRejectionReason::NotLeader(Some(leader)) => Ok(IncarnationRemovalStep::Ask(leader.address)),
-            _ => Err(refused.sentence),
+            _ => Err(rejected.sentence),
         },
         other => Err(format!("unexpected response: {other:?}")),
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use raft::Configuration;
 use storage::ClusterId;
 
-use super::peers::Peers;
+use super::peers::PeerHandler;
 use domain::model::address;
 use engine::cluster::{CallerKind, ClusterToken, Credentials, ExpectedPeer, Identity, PeerClient};
 use engine::consensus::Handle;
@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Checks for a cluster ID mismatch until the task is dropped. A mismatch is logged once, and shown by
 /// `rnacos cluster status` as long as it exists.
-pub(crate) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster, peers: Arc<Peers>) {
+pub(crate) async fn watch_for_mismatch(handle: Handle, token: ClusterToken, settings: Cluster, peers: Arc<PeerHandler>) {
     let named = configured_nodes(&settings);
     if named.is_empty() {
         return;

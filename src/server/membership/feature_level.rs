@@ -15,7 +15,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::peers::Peers;
+use super::peers::PeerHandler;
 use crate::service::base::failure_log::FailureLog;
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
@@ -54,7 +54,7 @@ pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
 pub(crate) async fn raise_feature_level(
     handle: Handle,
     reader: Arc<Reader>,
-    peers: Arc<Peers>,
+    peers: Arc<PeerHandler>,
     supported: u32,
 ) {
     let started = clock::now();
@@ -73,7 +73,7 @@ pub(crate) async fn raise_feature_level(
             continue;
         };
         let command = Command::RaiseFeatureLevel(next);
-        match failures.check(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
+        match failures.record_result(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
             Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,
@@ -89,7 +89,7 @@ pub(crate) async fn raise_feature_level(
 
 /// The level supported by all members. `None` if this node is not the leader, if a member is unresponsive or has not
 /// connected yet, or if a membership change is in progress.
-fn common_level(status: &NodeStatus, peers: &Peers, supported: u32) -> Option<u32> {
+fn common_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
     let configuration = &status.raft.configuration;
     if !status.leads() || configuration.is_joint() {
         return None;
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
     use engine::cluster::{CallerKind, Identity, LocalIdentity, PeerIdentity, PeerService as _};
 
-    fn identity(id: u64, incarnation: u64, feature_level: u32) -> Identity {
+    fn test_identity(id: u64, incarnation: u64, feature_level: u32) -> Identity {
         Identity {
             cluster_id: None,
             node_id: NodeId(id),
@@ -132,11 +132,11 @@ mod tests {
         }
     }
 
-    fn connect_peer(peers: &Peers, id: u64, incarnation: u64, feature_level: u32) {
+    fn connect_peer(peers: &PeerHandler, id: u64, incarnation: u64, feature_level: u32) {
         peers.on_peer_authenticated(&PeerIdentity {
             kind: CallerKind::Member,
             version: 1,
-            identity: identity(id, incarnation, feature_level),
+            identity: test_identity(id, incarnation, feature_level),
             remote: SocketAddr::from(([127, 0, 0, 1], 1)),
         });
     }
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn lowest_member_level_applies_including_learners() {
-        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 3)));
+        let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 3)));
         let level = |status: &NodeStatus| common_level(status, &peers, 3);
         connect_peer(&peers, 2, 2, 3);
         assert_eq!(level(&leader_status(None)), None, "the learner was never met");
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn raise_requires_leader_and_all_members() {
-        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 2)));
+        let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 2)));
         connect_peer(&peers, 2, 2, 2);
         connect_peer(&peers, 3, 3, 2);
         assert_eq!(common_level(&leader_status(None), &peers, 2), Some(2));

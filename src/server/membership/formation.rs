@@ -10,7 +10,7 @@ use storage::{ClusterId, DataDir, InitStage};
 
 use super::bootstrap;
 use super::peers::BootstrapConflict;
-use crate::http::Startup;
+use crate::http::StartupState;
 use engine::clock;
 use engine::cluster::{
     Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
@@ -48,64 +48,64 @@ pub(crate) enum FormationPlan {
     /// No action is needed, because the directory is already part of a cluster.
     Open,
     /// Bootstrap a cluster. The cluster ID is set if an interrupted attempt has already chosen it.
-    Found {
+    Bootstrap {
         incarnation: Incarnation,
         cluster_id: ClusterId,
-        begun: bool,
+        is_resumed: bool,
     },
     /// Join a cluster.
-    Join { incarnation: Incarnation, begun: bool },
+    Join { incarnation: Incarnation, is_resumed: bool },
     /// Query the other nodes to decide whether to bootstrap or to join.
-    Gather { incarnation: Incarnation, begun: bool },
+    Discover { incarnation: Incarnation, is_resumed: bool },
 }
 
 /// Decides what to do, based on the directory and the settings. Changes nothing.
 ///
 /// # Errors
 /// The directory belongs to another node, or the settings do not say what to do with an empty directory.
-pub(crate) fn plan(dir: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
+pub(crate) fn plan_formation(dir: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
     let node_id = NodeId(settings.node_id);
     match dir.stage()? {
         InitStage::Formed => Ok(FormationPlan::Open),
-        InitStage::Begun { node_id: found, .. } if found != node_id => bail!(
+        InitStage::Started { node_id: found, .. } if found != node_id => bail!(
             "the data directory belongs to node {found}, but this is node {node_id}: set \
              RNACOS_RAFT_NODE_ID={found}, or set RNACOS_DATA_DIR to another directory"
         ),
-        InitStage::Begun {
+        InitStage::Started {
             incarnation,
             cluster_id: Some(cluster_id),
             ..
-        } => Ok(FormationPlan::Found {
+        } => Ok(FormationPlan::Bootstrap {
             incarnation,
             cluster_id,
-            begun: true,
+            is_resumed: true,
         }),
-        InitStage::Begun {
+        InitStage::Started {
             incarnation,
             cluster_id: None,
             ..
         } if settings.members.is_empty() => Ok(FormationPlan::Join {
             incarnation,
-            begun: true,
+            is_resumed: true,
         }),
-        InitStage::Begun { incarnation, .. } => Ok(FormationPlan::Gather {
+        InitStage::Started { incarnation, .. } => Ok(FormationPlan::Discover {
             incarnation,
-            begun: true,
+            is_resumed: true,
         }),
-        InitStage::Empty if !settings.members.is_empty() => Ok(FormationPlan::Gather {
+        InitStage::Empty if !settings.members.is_empty() => Ok(FormationPlan::Discover {
             incarnation: Incarnation(random_id()),
-            begun: false,
+            is_resumed: false,
         }),
         InitStage::Empty if settings.auto_init => {
-            check_may_bootstrap(settings).map(|()| FormationPlan::Found {
+            check_may_bootstrap(settings).map(|()| FormationPlan::Bootstrap {
                 incarnation: Incarnation(random_id()),
                 cluster_id: new_cluster_id(),
-                begun: false,
+                is_resumed: false,
             })
         }
         InitStage::Empty if settings.join_address.is_some() => Ok(FormationPlan::Join {
             incarnation: Incarnation(random_id()),
-            begun: false,
+            is_resumed: false,
         }),
         InitStage::Empty => bail!(
             "the data directory is empty and node {node_id} is not configured to bootstrap or join a cluster: set \
@@ -124,7 +124,7 @@ pub(crate) fn check_platform(plan: FormationPlan) -> anyhow::Result<()> {
     if platform::IS_PRODUCTION_PLATFORM {
         return Ok(());
     }
-    if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Gather { .. }) {
+    if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Discover { .. }) {
         bail!(
             "{CLUSTER_REQUIRES_LINUX_MESSAGE}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS"
         );
@@ -139,7 +139,7 @@ pub(crate) fn check_platform(plan: FormationPlan) -> anyhow::Result<()> {
 /// unprotected.
 fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
     match &settings.founding_refusal {
-        Some(refusal) => bail!("{refusal}"),
+        Some(rejection) => bail!("{rejection}"),
         None => Ok(()),
     }
 }
@@ -204,9 +204,9 @@ pub(crate) struct JoiningNode {
     /// Random incarnation for this data directory.
     pub(crate) incarnation: Incarnation,
     /// Whether the directory already contains the incarnation, from an earlier attempt.
-    pub(crate) begun: bool,
+    pub(crate) is_resumed: bool,
     /// Address of a member found by querying the other nodes; `None` to use the configured one.
-    pub(crate) through: Option<String>,
+    pub(crate) member_address: Option<String>,
     /// Highest feature level supported by this server.
     pub(crate) feature_level: u32,
 }
@@ -220,12 +220,12 @@ pub(crate) async fn join(
     settings: &settings::Cluster,
     token: &ClusterToken,
     joining: JoiningNode,
-    startup: &Startup,
+    startup: &StartupState,
 ) -> anyhow::Result<()> {
     let JoiningNode {
         incarnation,
-        begun,
-        through,
+        is_resumed,
+        member_address,
         feature_level,
     } = joining;
     let id = NodeId(settings.node_id);
@@ -234,7 +234,7 @@ pub(crate) async fn join(
         incarnation,
         address: settings.node_address.clone(),
     };
-    let join_address = match (&through, &settings.join_address) {
+    let join_address = match (&member_address, &settings.join_address) {
         (Some(address), _) | (None, Some(address)) => address,
         (None, None) => bail!(
             "the data directory belongs to a node that was about to join a cluster: set RNACOS_RAFT_JOIN_ADDR to the \
@@ -244,18 +244,18 @@ pub(crate) async fn join(
     startup.set_status(&format!(
         "this node is joining the cluster through {join_address}"
     ));
-    if through.is_none() && is_own_address(join_address, &settings.node_address).await {
+    if member_address.is_none() && is_own_address(join_address, &settings.node_address).await {
         bail!(
             "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: set it to the address of a cluster \
              member, or set the same RNACOS_RAFT_MEMBERS on all nodes instead"
         );
     }
-    if !begun {
+    if !is_resumed {
         // The incarnation is written and synced before it is sent to any node, so a join that is retried after a crash
         // adds the same member and not another one with the same ID.
         dir.begin_init(id, incarnation, None)?;
     }
-    if through.is_some() {
+    if member_address.is_some() {
         bootstrap::replace_previous_incarnation(&member, join_address, settings, token).await?;
     }
     let cluster_id = request_join(join_address, token, member, feature_level, startup).await?;
@@ -279,7 +279,7 @@ async fn is_own_address(address: &str, own: &str) -> bool {
 
 /// Warns if other nodes would connect to this one over IPv6, on which it does not listen. A proxy between them can make
 /// that work.
-pub(crate) async fn warn_of_ipv6(settings: &settings::Settings) {
+pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
     let (own, host) = (&settings.cluster.node_address, settings.network.host);
     let found = resolve_address(own).await;
     if host.is_ipv4() && !found.is_empty() && found.iter().all(SocketAddr::is_ipv6) {
@@ -296,7 +296,7 @@ async fn request_join(
     token: &ClusterToken,
     member: Member,
     feature_level: u32,
-    startup: &Startup,
+    startup: &StartupState,
 ) -> anyhow::Result<ClusterId> {
     let identity = Identity {
         cluster_id: None,
@@ -315,21 +315,21 @@ async fn request_join(
     loop {
         let obstacle = match attempt_join(&address, &credentials, &member).await {
             JoinAttemptResult::Joined(cluster_id) => return Ok(cluster_id),
-            JoinAttemptResult::AskInstead(leader)
+            JoinAttemptResult::Redirect(leader)
                 if leader != address && leader != member.address && hints < LEADER_REDIRECTS_MAX =>
             {
                 hints += 1;
                 address = leader;
                 continue;
             }
-            JoinAttemptResult::AskInstead(_) => "the leader is changing".to_owned(),
-            JoinAttemptResult::Refused(sentence) => {
+            JoinAttemptResult::Redirect(_) => "the leader is changing".to_owned(),
+            JoinAttemptResult::Rejected(sentence) => {
                 bail!(
                     "{address} rejected the join request of node {}: {sentence}",
                     member.id
                 )
             }
-            JoinAttemptResult::NotNow(obstacle) => obstacle,
+            JoinAttemptResult::RetryLater(obstacle) => obstacle,
         };
         startup.set_status(&format!(
             "this node has not joined the cluster through {join_address} yet: {obstacle}"
@@ -360,9 +360,9 @@ async fn request_join(
 
 enum JoinAttemptResult {
     Joined(ClusterId),
-    AskInstead(String),
-    Refused(String),
-    NotNow(String),
+    Redirect(String),
+    Rejected(String),
+    RetryLater(String),
 }
 
 async fn attempt_join(address: &str, credentials: &Credentials, member: &Member) -> JoinAttemptResult {
@@ -375,8 +375,8 @@ async fn attempt_join(address: &str, credentials: &Credentials, member: &Member)
     .await
     {
         Ok(client) => client,
-        Err(error) if is_permanent_error(&error) => return JoinAttemptResult::Refused(error.to_string()),
-        Err(error) => return JoinAttemptResult::NotNow(with_causes(&error)),
+        Err(error) if is_permanent_error(&error) => return JoinAttemptResult::Rejected(error.to_string()),
+        Err(error) => return JoinAttemptResult::RetryLater(with_causes(&error)),
     };
     match client
         .call(&Call::Join(member.clone()), JOIN_ATTEMPT_TIMEOUT)
@@ -384,19 +384,19 @@ async fn attempt_join(address: &str, credentials: &Credentials, member: &Member)
     {
         Ok(CallReply::Done(done)) => match done.cluster_id {
             Some(cluster_id) => JoinAttemptResult::Joined(cluster_id),
-            None => JoinAttemptResult::NotNow("the response contains no cluster ID".to_owned()),
+            None => JoinAttemptResult::RetryLater("the response contains no cluster ID".to_owned()),
         },
-        Ok(CallReply::Refused(refused)) => match refused.why {
-            CallRejectionReason::NotLeader(Some(leader)) => JoinAttemptResult::AskInstead(leader.address),
+        Ok(CallReply::Refused(rejected)) => match rejected.reason {
+            CallRejectionReason::NotLeader(Some(leader)) => JoinAttemptResult::Redirect(leader.address),
             CallRejectionReason::NotLeader(None) | CallRejectionReason::Unavailable => {
-                JoinAttemptResult::NotNow(refused.sentence)
+                JoinAttemptResult::RetryLater(rejected.sentence)
             }
             CallRejectionReason::Core(_)
             | CallRejectionReason::NotAllowed
-            | CallRejectionReason::UnknownCall => JoinAttemptResult::Refused(refused.sentence),
+            | CallRejectionReason::UnknownCall => JoinAttemptResult::Rejected(rejected.sentence),
         },
-        Ok(other) => JoinAttemptResult::Refused(format!("unexpected response: {other:?}")),
-        Err(error) => JoinAttemptResult::NotNow(with_causes(&error)),
+        Ok(other) => JoinAttemptResult::Rejected(format!("unexpected response: {other:?}")),
+        Err(error) => JoinAttemptResult::RetryLater(with_causes(&error)),
     }
 }
 
@@ -408,7 +408,7 @@ pub(crate) fn is_permanent_error(error: &DialError) -> bool {
             HandshakeError::Refused(HandshakeRejection::NotFormed { .. }) | HandshakeError::NoAcceptor => {
                 false
             }
-            HandshakeError::Refused(_) | HandshakeError::Unproved => true,
+            HandshakeError::Refused(_) | HandshakeError::ServerUnauthenticated => true,
         },
         _ => false,
     }

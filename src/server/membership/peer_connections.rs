@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft::NodeId;
 use storage::OpenedStorage;
 
-use super::peers::Peers;
+use super::peers::PeerHandler;
 use super::{boots, feature_level};
 use crate::server::{Tuning, random_seed};
 use engine::cluster::{
@@ -20,13 +20,13 @@ use engine::shutdown::Shutdown;
 /// Connections with the other nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerConnections {
-    pub(crate) peers: Arc<Peers>,
+    pub(crate) peers: Arc<PeerHandler>,
     pub(crate) transport: Transport,
     pub(crate) credentials: Credentials,
     local: LocalIdentity,
     /// The latest known boot number (the count of process starts) of each member.
-    starts: KnownBoots,
-    folder: PathBuf,
+    known_boots: KnownBoots,
+    data_dir: PathBuf,
     network: Shutdown,
 }
 
@@ -50,26 +50,26 @@ impl PeerConnections {
             former_cluster_id: opened.former_cluster_id,
             process: random_seed(),
         });
-        let peers = Peers::new(local.clone());
-        let folder = settings.storage.dir.clone();
-        let starts = boots::load(&folder)?;
+        let peers = PeerHandler::new(local.clone());
+        let data_dir = settings.storage.dir.clone();
+        let known_boots = boots::load(&data_dir)?;
         let credentials = Credentials::new(token, CallerKind::Member, (*local.get()).clone());
-        let credentials = credentials.with_known_boots(starts.clone());
+        let credentials = credentials.with_known_boots(known_boots.clone());
         let transport = Transport::new(credentials.clone(), peers.clone(), network.clone());
         Ok(PeerConnections {
             peers,
             transport,
             credentials,
             local,
-            starts,
-            folder,
+            known_boots,
+            data_dir,
             network: network.clone(),
         })
     }
 
     /// Reads which log entries the quarantined logs in `aside/` contain, for `rnacos cluster status`.
     pub(crate) async fn load_quarantined_logs(&self) {
-        let dir = self.folder.clone();
+        let dir = self.data_dir.clone();
         let logs = crate::server::run_blocking(move || storage::recover::quarantined_logs(dir)).await;
         match logs.and_then(|logs| Ok(logs?)) {
             Ok(logs) => self.peers.set_quarantined_logs(logs),
@@ -92,7 +92,7 @@ impl PeerConnections {
             Some(self.transport.clone()),
             self.network.clone(),
         );
-        Arc::new(server.with_links(links).with_known_boots(self.starts.clone()))
+        Arc::new(server.with_links(links).with_known_boots(self.known_boots.clone()))
     }
 
     /// Whether other nodes must know the cluster token.
@@ -103,7 +103,7 @@ impl PeerConnections {
     /// Persists the latest known boot number (the count of process starts) of each member after each change. Runs until
     /// its task is stopped.
     pub(crate) fn persist_boots(&self) -> impl Future<Output = ()> + Send + 'static {
-        boots::persist_on_change(self.starts.clone(), self.folder.clone())
+        boots::persist_on_change(self.known_boots.clone(), self.data_dir.clone())
     }
 
     /// The transport in the form needed by the Raft event loop.

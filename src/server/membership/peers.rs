@@ -16,13 +16,13 @@ use tokio::sync::watch;
 
 use self::membership::feature_level_rejection;
 pub(crate) use self::membership::is_loopback;
-use self::warnings::Warnings;
+use self::warnings::PeerWarnings;
 use crate::service::Services;
 use crate::service::cluster::notices::Notice;
 use domain::state::Reader;
 use engine::cluster::{
     BoxFuture, Call, CallRejectionReason, CallReply, CallerKind, ExpectedPeer, HandshakeRejection, Identity,
-    LocalIdentity, NodePresence, PeerIdentity, PeerService, ReplicaState, StatusReport,
+    LocalIdentity, NodeDescription, PeerIdentity, PeerService, ReplicaState, StatusReport,
     boot_conflict_warning,
 };
 use engine::consensus::{Handle, Inbox};
@@ -48,7 +48,7 @@ pub(crate) struct BootstrapConflict {
 
 /// Receives the messages and calls of other nodes.
 #[derive(Debug)]
-pub(crate) struct Peers {
+pub(crate) struct PeerHandler {
     local: LocalIdentity,
     running: OnceLock<AttachedRaftCore>,
     /// The service layer. The reference is weak, because the peer protocol owns this struct and outlives the services.
@@ -59,13 +59,13 @@ pub(crate) struct Peers {
     conflict: watch::Sender<Option<BootstrapConflict>>,
     /// The latest boot number (the count of process starts) that members have seen for this data directory, if it is
     /// higher than the current one.
-    old_copy: watch::Sender<Option<Boot>>,
+    stale_data_dir: watch::Sender<Option<Boot>>,
     /// Report of a node that has left this cluster and now has a cluster of its own.
-    left_behind: OnceLock<String>,
+    recovered_peer_warning: OnceLock<String>,
     /// The quarantined logs in `aside/`. They only change at startup.
     quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
     /// Warnings about other nodes for the operator.
-    pub(crate) warnings: Warnings,
+    pub(crate) warnings: PeerWarnings,
 }
 
 #[derive(Debug)]
@@ -77,19 +77,19 @@ struct AttachedRaftCore {
     has_token: bool,
 }
 
-impl Peers {
-    pub(crate) fn new(local: LocalIdentity) -> Arc<Peers> {
+impl PeerHandler {
+    pub(crate) fn new(local: LocalIdentity) -> Arc<PeerHandler> {
         let (conflict, _) = watch::channel(None);
-        Arc::new(Peers {
+        Arc::new(PeerHandler {
             local,
             running: OnceLock::new(),
             services: OnceLock::new(),
             levels: Mutex::default(),
             conflict,
-            old_copy: watch::channel(None).0,
-            left_behind: OnceLock::new(),
+            stale_data_dir: watch::channel(None).0,
+            recovered_peer_warning: OnceLock::new(),
             quarantined_logs: OnceLock::new(),
-            warnings: Warnings::default(),
+            warnings: PeerWarnings::default(),
         })
     }
 
@@ -121,14 +121,14 @@ impl Peers {
     }
 
     /// Returns a receiver that reports a [`BootstrapConflict`].
-    pub(crate) fn conflicts(&self) -> watch::Receiver<Option<BootstrapConflict>> {
+    pub(crate) fn watch_conflicts(&self) -> watch::Receiver<Option<BootstrapConflict>> {
         self.conflict.subscribe()
     }
 
     /// Notifies when members have seen a later boot (process start) of this data directory, which means that the
     /// directory is stale.
     pub(crate) fn watch_stale_data_dir(&self) -> watch::Receiver<Option<Boot>> {
-        self.old_copy.subscribe()
+        self.stale_data_dir.subscribe()
     }
 
     /// This node's cluster.
@@ -163,7 +163,7 @@ impl Peers {
         let AttachedRaftCore { handle, reader, .. } = running;
         match call {
             Call::Status => self.status(handle),
-            Call::WhoAreYou => CallReply::Presence(NodePresence {
+            Call::Identify => CallReply::Presence(NodeDescription {
                 identity: (*self.local.get()).clone(),
                 configuration: handle.status().raft.configuration.clone(),
             }),
@@ -173,7 +173,7 @@ impl Peers {
             ),
             Call::Join(member) => {
                 match feature_level_rejection(reader.feature_level(), from)
-                    .or(running.secrets_rejection(&member))
+                    .or(running.missing_token_rejection(&member))
                 {
                     Some(sentence) if handle.status().leads() => {
                         CallReply::rejection(CallRejectionReason::NotAllowed, sentence)
@@ -183,7 +183,7 @@ impl Peers {
             }
             Call::Change(change) => self.change_membership(handle, change).await,
             Call::Transfer(to) => self.transfer_leadership(handle, to).await,
-            Call::Ask(question) => self.handle_query(question).await,
+            Call::Query(question) => self.handle_query(question).await,
         }
     }
 
@@ -195,7 +195,7 @@ impl Peers {
             );
         };
         match services.handle_peer_query(question).await {
-            Some(answer) => CallReply::Answer(answer),
+            Some(response) => CallReply::Answer(response),
             None => CallReply::rejection(
                 CallRejectionReason::UnknownCall,
                 "this node's version does not support the request: upgrade the node",
@@ -242,9 +242,9 @@ impl Peers {
                 sentences(&problems),
             ]
             .concat(),
-            left_behind: self.left_behind.get().cloned(),
+            recovered_peer_warning: self.recovered_peer_warning.get().cloned(),
             notices: sentences(&notices),
-            shares: services
+            limit_usage: services
                 .as_ref()
                 .map_or_else(Vec::new, |services| services.cluster.notices.gauges.usage()),
             dns: services
@@ -262,7 +262,7 @@ impl Peers {
     }
 }
 
-impl PeerService for Peers {
+impl PeerService for PeerHandler {
     fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>) {
         let Some(AttachedRaftCore { inbox, .. }) = self.running.get() else {
             return;
@@ -306,10 +306,10 @@ impl PeerService for Peers {
         self.warnings.record_boot(node_id, peer.identity.boot);
     }
 
-    fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, why: &HandshakeRejection) {
+    fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, reason: &HandshakeRejection) {
         self.record_conflict(caller);
-        if let Some(sentence) = boot_conflict_warning(caller, why) {
-            self.warnings.add(caller.identity.node_id, sentence, why);
+        if let Some(sentence) = boot_conflict_warning(caller, reason) {
+            self.warnings.add(caller.identity.node_id, sentence, reason);
         }
     }
 
@@ -318,14 +318,14 @@ impl PeerService for Peers {
         services.is_some_and(|services| services.cluster.readiness.check_log_readable().is_ok())
     }
 
-    fn on_rejected_by_peer(&self, _peer: NodeId, why: &HandshakeRejection) {
-        if let HandshakeRejection::LeftBehind { .. } = why {
-            self.left_behind.get_or_init(|| why.to_string());
+    fn on_rejected_by_peer(&self, _peer: NodeId, reason: &HandshakeRejection) {
+        if let HandshakeRejection::LeftBehind { .. } = reason {
+            self.recovered_peer_warning.get_or_init(|| reason.to_string());
         }
     }
 
     fn on_stale_data_directory(&self, reported_by: NodeId, seen: Boot) {
-        if seen.0 > BOOT_MAX || self.old_copy.borrow().is_some() {
+        if seen.0 > BOOT_MAX || self.stale_data_dir.borrow().is_some() {
             return;
         }
         let boot = self.local.get().boot;
@@ -334,6 +334,6 @@ impl PeerService for Peers {
              seen start count {seen}. Acknowledged writes may be missing, so this node restarts and does not count \
              toward a quorum until it has caught up"
         );
-        self.old_copy.send_replace(Some(seen));
+        self.stale_data_dir.send_replace(Some(seen));
     }
 }

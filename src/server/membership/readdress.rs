@@ -53,7 +53,7 @@ async fn try_update_address(
     if status.leads() {
         return match handle.change(Change::Readdress(member)).await {
             Ok(_) => Ok(()),
-            Err(refusal) => Err(refusal.to_string()),
+            Err(rejection) => Err(rejection.to_string()),
         };
     }
     let members = &status.raft.configuration.members;
@@ -68,11 +68,11 @@ async fn try_update_address(
             .await
         {
             Ok(CallReply::Done(_)) => return Ok(()),
-            Ok(CallReply::Refused(refused)) => match refused.why {
+            Ok(CallReply::Refused(rejected)) => match rejected.reason {
                 CallRejectionReason::NotLeader(_) | CallRejectionReason::Unavailable => {
-                    obstacle = refused.sentence
+                    obstacle = rejected.sentence
                 }
-                _ => return Err(refused.sentence),
+                _ => return Err(rejected.sentence),
             },
             Ok(other) => obstacle = format!("unexpected response: {other:?}"),
             Err(error) => obstacle = error.to_string(),

@@ -34,13 +34,13 @@ const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 enum RepairStep {
     Wait,
     /// The leader transfers leadership to this member.
-    HandOver(NodeId),
+    TransferLeadership(NodeId),
     /// Repair, once this many consecutive checks have allowed it.
     Repair(u32),
 }
 
 /// Sets `is_due` when this node must repair itself. Runs until its task is stopped.
-pub(crate) async fn watch(
+pub(crate) async fn watch_for_corruption(
     cluster: Arc<Cluster>,
     handle: Handle,
     reader: Arc<Reader>,
@@ -56,7 +56,7 @@ pub(crate) async fn watch(
         };
         looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
             RepairStep::Wait => 0,
-            RepairStep::HandOver(to) => {
+            RepairStep::TransferLeadership(to) => {
                 if let Err(refusal) = handle
                     .transfer(Some(to), clock::now() + LEADER_TRANSFER_TIMEOUT)
                     .await
@@ -98,7 +98,7 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> R
     // intact tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
-        return intact.map_or(RepairStep::Wait, |member| RepairStep::HandOver(NodeId(member.id)));
+        return intact.map_or(RepairStep::Wait, |member| RepairStep::TransferLeadership(NodeId(member.id)));
     }
     let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
     let has_room = members
@@ -122,7 +122,7 @@ mod tests {
 
     /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
     /// (unresponsive). The leader's letter is upper case.
-    fn step(letters: &str, here: u64) -> RepairStep {
+    fn next_step_for(letters: &str, here: u64) -> RepairStep {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
             is_reachable: letter != 's',
@@ -153,24 +153,24 @@ mod tests {
 
     #[test]
     fn repair_requires_other_majority_and_intact_leader() {
-        assert_eq!(step("Idi", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(next_step_for("Idi", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
         for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
-            assert_eq!(step(letters, 2), RepairStep::Wait, "{letters}");
+            assert_eq!(next_step_for(letters, 2), RepairStep::Wait, "{letters}");
         }
-        assert_eq!(step("D", 1), RepairStep::Wait);
-        assert_eq!(step("Ddi", 1), RepairStep::HandOver(NodeId(3)));
-        assert_eq!(step("Di", 1), RepairStep::HandOver(NodeId(2)));
-        assert_eq!(step("Ddd", 1), RepairStep::Wait);
+        assert_eq!(next_step_for("D", 1), RepairStep::Wait);
+        assert_eq!(next_step_for("Ddi", 1), RepairStep::TransferLeadership(NodeId(3)));
+        assert_eq!(next_step_for("Di", 1), RepairStep::TransferLeadership(NodeId(2)));
+        assert_eq!(next_step_for("Ddd", 1), RepairStep::Wait);
     }
 
     #[test]
     fn members_repair_one_at_a_time() {
-        assert_eq!(step("Iddii", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
-        assert_eq!(step("Iddii", 3), RepairStep::Wait);
+        assert_eq!(next_step_for("Iddii", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(next_step_for("Iddii", 3), RepairStep::Wait);
         assert_eq!(
-            step("Isdii", 3),
+            next_step_for("Isdii", 3),
             RepairStep::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
         );
-        assert_eq!(step("Icdii", 3), RepairStep::Wait);
+        assert_eq!(next_step_for("Icdii", 3), RepairStep::Wait);
     }
 }

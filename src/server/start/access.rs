@@ -26,7 +26,7 @@ const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepares access control, and maintains the token secrets until its task is stopped.
-pub(crate) async fn prepare(
+pub(crate) async fn prepare_access_control(
     handle: Handle,
     reader: Arc<Reader>,
     access: Arc<Access>,
@@ -40,7 +40,7 @@ pub(crate) async fn prepare(
              a loopback address: managing users, roles and permissions requires a login"
         );
     }
-    let cluster = node.cluster_name();
+    let cluster = node.short_cluster_id();
     tokio::join!(
         run_initial_setup(&handle, &reader, &access, &node, &settings),
         maintain_secrets(&handle, &reader, cluster, &settings, &wall_clock),
@@ -74,13 +74,13 @@ async fn run_initial_setup(
         if directory.secret().is_none() {
             // From feature level 3 on, `maintain_secrets` stores the secret.
             if !reader.has_feature(Feature::SecretRotation) {
-                propose(handle, &failures, DirectoryEdit::KeepSecret(new_secret().into())).await;
+                propose(handle, &failures, DirectoryEdit::InitSecret(new_secret().into())).await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
             match tokio::task::spawn_blocking(move || PasswordHash::from_password(&text)).await {
                 Ok(Ok(password)) => {
-                    let edit = DirectoryEdit::Begin {
+                    let edit = DirectoryEdit::CreateFirstAdmin {
                         user: user.as_str().into(),
                         password,
                     };
@@ -94,12 +94,12 @@ async fn run_initial_setup(
         }
     }
     if is_first_start || access.setup_code().is_some() {
-        log_first_steps(access, &node.url());
+        log_getting_started(access, &node.url());
     }
 }
 
 /// Logs what a new user needs: the console address, the setup code, and whether logins are required.
-fn log_first_steps(access: &Access, url: &str) {
+fn log_getting_started(access: &Access, url: &str) {
     let code = access.setup_code();
     if let Some(code) = &code {
         tracing::info!(
@@ -183,8 +183,8 @@ async fn maintain_secrets(
             let nodes_change = *secrets.cluster == *cluster;
             let change = SecretsChange {
                 cluster: cluster.into(),
-                made: new_secret().into(),
-                set: set.clone(),
+                generated: new_secret().into(),
+                configured: set.clone(),
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
             is_stored = propose(handle, &failures, DirectoryEdit::ChangeSecrets(change)).await;
@@ -194,7 +194,7 @@ async fn maintain_secrets(
             && secrets.has_expired_secret(now_s)
             && handle.status().leads()
         {
-            propose(handle, &failures, DirectoryEdit::ForgetSecrets(now_s)).await;
+            propose(handle, &failures, DirectoryEdit::PruneSecrets(now_s)).await;
         }
     }
 }
@@ -209,7 +209,7 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) ->
     let proposed = handle
         .propose_by(Some(author), command, clock::now() + APPLY_TIMEOUT)
         .await;
-    match failures.check(proposed) {
+    match failures.record_result(proposed) {
         Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,
         Some(other) => tracing::warn!(outcome = ?other, "failed to initialize access control"),
         None => {}

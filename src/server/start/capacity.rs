@@ -5,7 +5,7 @@ use engine::capacity::{self, CONNECTIONS_MIN, Capacity, INSTANCE_BYTES, OWN_RECO
 use engine::push::WATCH_BYTES;
 
 /// Logs the capacity limits and any warnings about them.
-pub(crate) fn log(capacity: &Capacity) {
+pub(crate) fn log_limits(capacity: &Capacity) {
     let watch_bytes =
         capacity.watch_bytes(WatchKind::Configs) + capacity.watch_bytes_left(WatchKind::Configs);
     tracing::info!(
@@ -16,14 +16,14 @@ pub(crate) fn log(capacity: &Capacity) {
         answers_mib = capacity.response_cache_bytes_max() >> 20,
         "capacity"
     );
-    for warning in warnings(capacity, capacity::memory_bytes()) {
+    for warning in capacity_warnings(capacity, capacity::memory_bytes()) {
         tracing::warn!("{warning}");
     }
 }
 
 /// Warnings about limits that exceed the resources. `machine_bytes` is the memory actually available to the
 /// process; 0 if unknown.
-fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
+fn capacity_warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     let mut warnings = Vec::new();
     let memory_bytes = capacity.memory_bytes();
     if (1..memory_bytes).contains(&machine_bytes) {
@@ -66,7 +66,7 @@ mod tests {
             capacity::connections_max_for_memory(memory_bytes),
             files,
         );
-        warnings(&capacity, machine_bytes).join("\n")
+        capacity_warnings(&capacity, machine_bytes).join("\n")
     }
 
     #[test]

@@ -17,14 +17,14 @@ pub(crate) struct Certificates {
     pub(crate) grpc: Option<Arc<Tls>>,
     pub(crate) http: Option<Arc<Tls>>,
     /// The data directory, which contains the fallback copies of the certificates.
-    folder: PathBuf,
+    data_dir: PathBuf,
 }
 
 impl Certificates {
     /// Loads the files according to the settings.
     pub(crate) async fn load(settings: &Settings) -> anyhow::Result<Certificates> {
         let network = &settings.network;
-        let folder = settings.storage.dir.clone();
+        let data_dir = settings.storage.dir.clone();
         let load = async |files: &Option<(PathBuf, PathBuf)>, protocol, names: &'static str| {
             let Some((certificates, key)) = files.clone() else {
                 return anyhow::Ok(None);
@@ -34,9 +34,9 @@ impl Certificates {
                 key,
                 client_authorities: network.tls_client_authorities.clone(),
             };
-            let folder = folder.clone();
+            let data_dir = data_dir.clone();
             let loaded =
-                run_blocking(move || Tls::load_with_fallback(files, protocol, Some(&folder))).await?;
+                run_blocking(move || Tls::load_with_fallback(files, protocol, Some(&data_dir))).await?;
             Ok(Some(loaded.with_context(|| {
                 format!("invalid TLS configuration: fix or unset {names}")
             })?))
@@ -62,7 +62,7 @@ impl Certificates {
         let grpc = grpc.map(|tls| tls.with_required(network.grpc_tls_required));
         let http = http.map(|tls| tls.with_required(network.http_tls_required));
         let (grpc, http) = (grpc.map(Arc::new), http.map(Arc::new));
-        Ok(Certificates { grpc, http, folder })
+        Ok(Certificates { grpc, http, data_dir })
     }
 
     /// Certificate and key of the gRPC port.
@@ -71,28 +71,28 @@ impl Certificates {
     }
 
     /// The TLS configurations of the ports that have a certificate.
-    pub(crate) fn all(&self) -> Vec<Arc<Tls>> {
+    pub(crate) fn tls_configs(&self) -> Vec<Arc<Tls>> {
         self.grpc.iter().chain(&self.http).cloned().collect()
     }
 
     /// Reloads the files when they change, and stores copies of valid ones in the data directory, which must exist.
     pub(crate) fn watch_for_changes(&self, shutdown: &Shutdown) {
         let ports = self.clone();
-        shutdown.spawn_while_running(async move {
+        shutdown.spawn_until_shutdown(async move {
             // A failure is logged where it occurs.
             let _done = run_blocking(move || ports.store_fallback_copies()).await;
         });
         for tls in self.distinct_tls_configs() {
-            let (kept, dir) = (tls.clone(), self.folder.clone());
+            let (kept, dir) = (tls.clone(), self.data_dir.clone());
             let keep = move || kept.save_copies(&dir);
-            shutdown.spawn_while_running(
+            shutdown.spawn_until_shutdown(
                 tls.key_pair()
                     .clone()
                     .watch_files("the TLS certificate", keep.clone()),
             );
             if let Some(clients) = tls.client_cas() {
                 let name = "the client CA bundle (RNACOS_TLS_CLIENT_CA_FILE)";
-                shutdown.spawn_while_running(clients.clone().watch_files(name, keep));
+                shutdown.spawn_until_shutdown(clients.clone().watch_files(name, keep));
             }
         }
     }
@@ -103,8 +103,8 @@ impl Certificates {
                 .distinct_tls_configs()
                 .find(|tls| tls.port() == protocol.name())
             {
-                Some(tls) => tls.save_copies(&self.folder),
-                None => Tls::delete_copies(&self.folder, protocol),
+                Some(tls) => tls.save_copies(&self.data_dir),
+                None => Tls::delete_copies(&self.data_dir, protocol),
             }
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use raft::NodeId;
 use storage::{DataDir, OpenedStorage, VerificationReport};
 
-use crate::http::Startup;
+use crate::http::StartupState;
 use crate::server::membership::bootstrap::{self, BootstrapDecision, BootstrapListener};
 use crate::server::membership::formation::{self, BOOTSTRAP_PEER_WAIT, FormationPlan};
 use crate::server::run_blocking;
@@ -28,21 +28,21 @@ pub(crate) async fn bootstrap_or_join(
     token: &ClusterToken,
     mut grpc: Listener,
     feature_level: u32,
-    startup: &Startup,
+    startup: &StartupState,
 ) -> anyhow::Result<(DataDir, Listener)> {
     let dir = settings.storage.dir.clone();
     let mut directory = run_blocking(move || DataDir::open(dir)).await??;
-    let plan = formation::plan(&directory, &settings.cluster)?;
+    let plan = formation::plan_formation(&directory, &settings.cluster)?;
     formation::check_platform(plan)?;
     if plan != FormationPlan::Open {
-        formation::warn_of_ipv6(settings).await;
+        formation::warn_if_ipv6_unreachable(settings).await;
     }
     match plan {
         FormationPlan::Open => {}
-        FormationPlan::Found {
+        FormationPlan::Bootstrap {
             incarnation,
             cluster_id,
-            begun,
+            is_resumed,
         } => {
             if token.is_set() {
                 startup.set_status(
@@ -51,21 +51,21 @@ pub(crate) async fn bootstrap_or_join(
                 );
                 grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
             }
-            formation::bootstrap_cluster(&mut directory, &settings.cluster, incarnation, cluster_id, begun)?;
+            formation::bootstrap_cluster(&mut directory, &settings.cluster, incarnation, cluster_id, is_resumed)?;
         }
-        FormationPlan::Join { incarnation, begun } => {
+        FormationPlan::Join { incarnation, is_resumed } => {
             let joining = formation::JoiningNode {
                 incarnation,
-                begun,
-                through: None,
+                is_resumed,
+                member_address: None,
                 feature_level,
             };
             formation::join(&mut directory, &settings.cluster, token, joining, startup).await?;
         }
-        FormationPlan::Gather { incarnation, begun } => {
+        FormationPlan::Discover { incarnation, is_resumed } => {
             let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
             let gathered =
-                bootstrap::decide_bootstrap(&settings.cluster, token, &anteroom.peers, !begun, startup).await;
+                bootstrap::decide_bootstrap(&settings.cluster, token, &anteroom.peers, !is_resumed, startup).await;
             grpc = anteroom.close().await?;
             let cluster = &settings.cluster;
             match gathered? {
@@ -81,8 +81,8 @@ pub(crate) async fn bootstrap_or_join(
                 BootstrapDecision::Member(address) => {
                     let joining = formation::JoiningNode {
                         incarnation,
-                        begun,
-                        through: Some(address),
+                        is_resumed,
+                        member_address: Some(address),
                         feature_level,
                     };
                     formation::join(&mut directory, cluster, token, joining, startup).await?;
@@ -107,7 +107,7 @@ async fn listen_before_bootstrap(
         "the data directory is empty; checking whether this node is a member of an existing cluster before \
          bootstrapping a new one"
     );
-    let mut conflicts = anteroom.peers.conflicts();
+    let mut conflicts = anteroom.peers.watch_conflicts();
     let listed = tokio::time::timeout(BOOTSTRAP_PEER_WAIT, conflicts.wait_for(Option::is_some)).await;
     let conflict = listed
         .ok()

@@ -22,7 +22,7 @@ use engine::push::{NamingPush, UdpPush};
 /// Opens the registry of this node.
 pub(crate) async fn open(
     node: NodeId,
-    folder: PathBuf,
+    data_dir: PathBuf,
     state: Arc<Reader>,
     on_events: RegistryEventCallback,
     capacity: Arc<Capacity>,
@@ -36,7 +36,7 @@ pub(crate) async fn open(
     };
     let parts = DiscoveryParts {
         node: node.0,
-        folder,
+        data_dir,
         on_events,
         rows: Box::new(rows),
         capacity,
@@ -102,7 +102,7 @@ pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
 
 /// Notifies subscribers of changed services. The unfiltered response, which most of them get, is rendered once in
 /// advance.
-pub(crate) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
+pub(crate) async fn push_to_subscribers(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
     let render = |service: &ServiceKey| {
         discovery

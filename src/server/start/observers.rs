@@ -36,11 +36,11 @@ pub(crate) struct Observers {
     /// Clients that are notified of changes of services over UDP.
     pub(crate) udp_push: Arc<UdpPush>,
     /// Services that have lost their last instance.
-    pub(crate) lost: Arc<LostServices>,
+    pub(crate) lost_services: Arc<LostServices>,
     /// Wakes the task that syncs with a remote registry.
-    pub(crate) followed: Arc<LocalChanges>,
+    pub(crate) sync_changes: Arc<LocalChanges>,
     /// Runtime switches.
-    pub(crate) board: Arc<SwitchStore>,
+    pub(crate) switches: Arc<SwitchStore>,
     /// Wakes the tasks of webhooks.
     pub(crate) hooks: Arc<WebhookWaker>,
     pub(crate) locks: Arc<AppliedLocks>,
@@ -72,18 +72,18 @@ impl Observers {
             NamingPush::new(Arc::clone(capacity)),
             Arc::new(UdpPush::default()),
         );
-        let lost = Arc::new(LostServices::default());
-        let followed = Arc::new(LocalChanges::default());
+        let lost_services = Arc::new(LostServices::default());
+        let sync_changes = Arc::new(LocalChanges::default());
         let on_events = discovery::notify_observers(
             Arc::clone(&udp_push),
             Arc::clone(&naming_push),
-            Arc::clone(&lost),
-            Arc::clone(&followed),
+            Arc::clone(&lost_services),
+            Arc::clone(&sync_changes),
         );
         let (dir, state) = (settings.storage.dir.clone(), Arc::clone(reader));
         let discovery = discovery::open(node, dir, state, on_events, Arc::clone(capacity)).await?;
         let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
-        let board = run_blocking(move || SwitchStore::open(state, switched)).await??;
+        let switches = run_blocking(move || SwitchStore::open(state, switched)).await??;
         let state = Arc::clone(reader);
         let locks = run_blocking(move || AppliedLocks::open(state)).await??;
         let state = Arc::clone(reader);
@@ -96,9 +96,9 @@ impl Observers {
             discovery,
             naming_push,
             udp_push,
-            lost,
-            followed,
-            board,
+            lost_services,
+            sync_changes,
+            switches,
             hooks: Arc::default(),
             locks,
             schedules: Arc::default(),
@@ -118,11 +118,11 @@ impl Observers {
             parts.capacity.set_stored_bytes(parts.reader.config_bytes());
             discovery::on_change(&parts.discovery, &events);
             parts.checks.on_change(&events);
-            parts.board.on_change(&events);
+            parts.switches.on_change(&events);
             parts.hooks.on_change(&events);
             parts.locks.on_change(&events);
             parts.schedules.on_change(&events);
-            parts.followed.on_state_events(&events);
+            parts.sync_changes.on_state_events(&events);
             parts.mcp_servers.on_change(&events);
             parts.resources.on_change(&events);
             parts.config_push.on_change(events);
@@ -140,25 +140,25 @@ impl Observers {
 
     /// Starts the tasks of all components. They stop with `node`.
     pub(crate) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
-        node.spawn_while_running(Arc::clone(&self.config_push).run());
+        node.spawn_until_shutdown(Arc::clone(&self.config_push).run());
         self.checks.clone().start(handle.clone(), node);
-        node.spawn_while_running(lock_expiry::expire_leases(
+        node.spawn_until_shutdown(lock_expiry::expire_leases(
             handle.clone(),
             Arc::clone(&self.locks),
         ));
-        node.spawn_while_running(naming_sweep::sweep(
+        node.spawn_until_shutdown(naming_sweep::sweep(
             handle.clone(),
             Arc::clone(reader),
             Arc::clone(&self.discovery),
             settings.keep_empty_services,
         ));
-        node.spawn_while_running(Arc::clone(&self.discovery).run());
-        node.spawn_while_running(Arc::clone(&self.discovery).run_save_loop());
-        node.spawn_while_running(discovery::watch_members(
+        node.spawn_until_shutdown(Arc::clone(&self.discovery).run());
+        node.spawn_until_shutdown(Arc::clone(&self.discovery).run_save_loop());
+        node.spawn_until_shutdown(discovery::watch_members(
             handle.clone(),
             Arc::clone(&self.discovery),
         ));
-        node.spawn_while_running(discovery::push(
+        node.spawn_until_shutdown(discovery::push_to_subscribers(
             Arc::clone(&self.naming_push),
             Arc::clone(&self.discovery),
         ));

@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
 use crate::dns::DnsPort;
-use crate::http::{HttpAcceptor, Port, Startup};
+use crate::http::{HttpAcceptor, Port, StartupState};
 use crate::service::Services;
 use engine::capacity::Capacity;
 use engine::listener::{Limits, Listener, maximize_backlog};
@@ -26,7 +26,7 @@ pub(crate) struct Ports {
     console: Option<HttpAcceptor>,
     pub(crate) dns: Option<DnsPort>,
     /// The status reported to probes until the server has started.
-    pub(crate) startup: Startup,
+    pub(crate) startup: StartupState,
     pub(crate) http_address: SocketAddr,
     pub(crate) grpc_address: SocketAddr,
     pub(crate) certificates: Certificates,
@@ -65,7 +65,7 @@ impl Ports {
             http: HttpAcceptor::new(http, Port::Main),
             console: console.map(|console| HttpAcceptor::new(console, Port::Console)),
             dns: open_dns(settings).await?,
-            startup: Startup::default(),
+            startup: StartupState::default(),
             http_address,
             grpc_address,
             certificates,
@@ -125,7 +125,7 @@ async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsPort>> {
     let Some(dns) = &settings.dns else {
         return Ok(None);
     };
-    let port = DnsPort::check(dns, &settings.cluster.node_address).await;
+    let port = DnsPort::check_bindable(dns, &settings.cluster.node_address).await;
     port.map(Some).with_context(|| {
         format!(
             "cannot listen on {} (DNS, over UDP and TCP): change RNACOS_DNS_PORT or RNACOS_DNS_HOST",

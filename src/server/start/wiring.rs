@@ -12,7 +12,7 @@ use super::{access, capacity};
 use crate::server::Tuning;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::repair;
-use crate::server::tasks::retention::Retention;
+use crate::server::tasks::retention::RetentionTask;
 use crate::server::tasks::{backups, clock_watch, local_commands, reclaim_space, reenable};
 use crate::service::access::Access;
 use crate::service::access::external_accounts::ExternalAuthenticator;
@@ -88,7 +88,7 @@ pub(crate) fn build_services(
     let configs = Arc::new(Configs::new(&shared, push, releases, settings.config));
     let ai = build_ai_registry(from, &shared, &configs, &registry);
     let follower = SyncDependencies {
-        follow: Arc::new(RegistrySync::new(&shared, Arc::clone(&observers.followed))),
+        follow: Arc::new(RegistrySync::new(&shared, Arc::clone(&observers.sync_changes))),
         configs: Arc::clone(&configs),
         namespaces: Namespaces::new(&shared),
         registry: Arc::clone(&registry),
@@ -164,7 +164,7 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
         log,
         state: Arc::clone(reader),
         node: Arc::new(node),
-        others: PeerQuerier::new(
+        peers: PeerQuerier::new(
             handle.clone(),
             Arc::clone(&from.observers.discovery),
             connections.credentials.clone(),
@@ -173,7 +173,7 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
         metrics: Arc::new(Metrics {
             http: crate::http::counters(),
             grpc: Arc::new(crate::grpc::counters()),
-            is_shown: settings.operation.metrics,
+            is_enabled: settings.operation.metrics,
             log_lines_dropped: engine::telemetry::dropped_lines,
         }),
         readiness,
@@ -192,7 +192,7 @@ fn build_notices(
         Arc::clone(access),
         from.connections.transport.clone(),
         from.connections.credentials.token.clone(),
-        from.ports.certificates.all(),
+        from.ports.certificates.tls_configs(),
         from.settings.carried.clone(),
         CapacityGauges {
             capacity: Arc::clone(&from.ports.capacity),
@@ -206,7 +206,7 @@ fn build_registry(from: &ServiceBuildContext<'_>, shared: &SharedDependencies) -
     Arc::new(ServiceRegistry::new(
         shared,
         Arc::clone(&from.observers.discovery),
-        Arc::clone(&from.observers.board),
+        Arc::clone(&from.observers.switches),
         from.settings.naming.clone(),
     ))
 }
@@ -239,7 +239,7 @@ fn build_subscribers(
         Arc::clone(registry),
         Arc::clone(&from.observers.naming_push),
         Arc::clone(&from.observers.udp_push),
-        Arc::clone(&from.observers.lost),
+        Arc::clone(&from.observers.lost_services),
     ))
 }
 
@@ -258,7 +258,7 @@ fn build_migration(
     });
     MigrationServices {
         follow: Arc::clone(&follower.follow),
-        follower: Arc::new(follower),
+        sync_dependencies: Arc::new(follower),
         imports: ImportJobs::new(shared, Arc::clone(&importer)),
         importer,
     }
@@ -270,7 +270,7 @@ fn build_ai_registry(
     configs: &Arc<Configs>,
     registry: &Arc<ServiceRegistry>,
 ) -> AiRegistry {
-    let store = ai::Store {
+    let store = ai::AiStore {
         configs: Arc::clone(configs),
         registry: Arc::clone(registry),
         releases: Arc::clone(&configs.releases),
@@ -288,30 +288,30 @@ fn build_ai_registry(
 
 /// Starts the tasks of the services. They stop when clients must be disconnected. `committed` is the index that this
 /// node knew to be committed at startup. The result becomes true when this node must repair itself.
-pub(crate) async fn start(
+pub(crate) async fn start_service_tasks(
     services: &Arc<Services>,
     from: &ServiceBuildContext<'_>,
     committed: Index,
 ) -> anyhow::Result<watch::Receiver<bool>> {
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let (settings, stopping) = (from.settings, from.stopping);
-    capacity::log(&from.ports.capacity);
+    capacity::log_limits(&from.ports.capacity);
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_while_running(async move { cluster.notices.log().await });
+    stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
     start_client_tasks(services, stopping);
-    stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
+    stopping.spawn_until_shutdown(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let (subscribers, clients) = (
         Arc::clone(&services.naming.subscribers),
         Arc::clone(&services.clients),
     );
-    stopping.spawn_while_running(async move { subscribers.collect_loss_details(&clients).await });
-    let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
-    stopping.spawn_while_running(async move { logins.cluster_wide(&others).poll_logouts().await });
-    stopping.spawn_while_running(follow::run(Arc::clone(&services.migration.follower)));
-    stopping.spawn_while_running(Arc::clone(&services.ai.mcp).reconcile_services());
+    stopping.spawn_until_shutdown(async move { subscribers.collect_loss_details(&clients).await });
+    let (logins, others) = (Arc::clone(&services.access), services.cluster.peers.clone());
+    stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
+    stopping.spawn_until_shutdown(follow::run(Arc::clone(&services.migration.sync_dependencies)));
+    stopping.spawn_until_shutdown(Arc::clone(&services.ai.mcp).reconcile_services());
     start_scheduled_tasks(services, from);
     start_webhooks(services, from);
-    stopping.spawn_while_running(access::prepare(
+    stopping.spawn_until_shutdown(access::prepare_access_control(
         from.handle.clone(),
         Arc::clone(from.reader),
         Arc::clone(&services.access),
@@ -319,28 +319,28 @@ pub(crate) async fn start(
         settings.access.clone(),
         Arc::clone(services.cluster.clock()),
     ));
-    stopping.spawn_while_running(local_commands::serve(
+    stopping.spawn_until_shutdown(local_commands::serve(
         Arc::clone(&services.access),
         settings.storage.dir.clone(),
     ));
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_while_running(async move { cluster.catch_up_after_start(committed).await });
+    stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start(committed).await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_while_running(async move { cluster.compare_states().await });
+    stopping.spawn_until_shutdown(async move { cluster.compare_states().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_while_running(async move { cluster.sample_trends().await });
+    stopping.spawn_until_shutdown(async move { cluster.sample_trends().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_while_running(async move { cluster.track_outages().await });
+    stopping.spawn_until_shutdown(async move { cluster.track_outages().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_while_running(async move { cluster.poll_client_addresses().await });
+    stopping.spawn_until_shutdown(async move { cluster.poll_client_addresses().await });
     let (cluster, handle, reader) = (&services.cluster, from.handle, from.reader);
-    stopping.spawn_while_running(reclaim_space::run(
+    stopping.spawn_until_shutdown(reclaim_space::run(
         Arc::clone(cluster),
         handle.clone(),
         Arc::clone(reader),
     ));
     let (due, is_repair_due) = watch::channel(false);
-    stopping.spawn_while_running(repair::watch(
+    stopping.spawn_until_shutdown(repair::watch_for_corruption(
         Arc::clone(cluster),
         handle.clone(),
         Arc::clone(reader),
@@ -362,21 +362,21 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
         || Arc::clone(services.cluster.clock()),
         || Arc::clone(&services.proposals),
     );
-    stopping.spawn_while_running(clock_watch::run(handle.clone(), clock()));
-    stopping.spawn_while_running(Retention::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
-    stopping.spawn_while_running(reenable::reenable_due_instances(
+    stopping.spawn_until_shutdown(clock_watch::run(handle.clone(), clock()));
+    stopping.spawn_until_shutdown(RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
+    stopping.spawn_until_shutdown(reenable::reenable_due_instances(
         handle.clone(),
         Arc::clone(reader),
         clock(),
     ));
-    stopping.spawn_while_running(proposals::run_scheduled_publisher(proposals(), clock()));
-    stopping.spawn_while_running(proposals::run_proposal_cleanup(
+    stopping.spawn_until_shutdown(proposals::run_scheduled_publisher(proposals(), clock()));
+    stopping.spawn_until_shutdown(proposals::run_proposal_cleanup(
         proposals(),
         clock(),
         settings.storage.retention_interval,
     ));
     if let Some(plan) = settings.storage.backups.clone() {
-        stopping.spawn_while_running(backups::run_backup_schedule(
+        stopping.spawn_until_shutdown(backups::run_backup_schedule(
             Arc::clone(&services.operation.backups),
             plan,
             clock(),
@@ -386,18 +386,18 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
 
 fn start_client_tasks(services: &Services, stopping: &Shutdown) {
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_while_running(async move { clients.log_busiest_clients().await });
+    stopping.spawn_until_shutdown(async move { clients.log_busiest_clients().await });
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_while_running(async move { clients.watch_pressure().await });
+    stopping.spawn_until_shutdown(async move { clients.monitor_load().await });
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_while_running(async move { clients.large_texts.sweep().await });
+    stopping.spawn_until_shutdown(async move { clients.large_contents.sweep().await });
     let proxied = Arc::clone(&services.naming.proxied);
-    stopping.spawn_while_running(async move { proxied.run().await });
+    stopping.spawn_until_shutdown(async move { proxied.run().await });
 }
 
 fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
     let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
-    let lost = Arc::clone(&from.observers.lost);
+    let lost = Arc::clone(&from.observers.lost_services);
     let monitor = webhooks::AlertMonitor {
         webhooks: Arc::clone(hooks),
         access: Arc::clone(&services.access),
@@ -405,11 +405,11 @@ fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
         proxied: Arc::clone(&services.naming.proxied),
         lost_services: Box::new(move || lost.names()),
         discovery: Arc::clone(discovery),
-        others: services.cluster.others.clone(),
+        peers: services.cluster.peers.clone(),
     };
-    from.stopping.spawn_while_running(monitor.run());
+    from.stopping.spawn_until_shutdown(monitor.run());
     for number in 1..=webhooks::HOOKS_MAX {
         let deliver = webhooks::deliver(Arc::clone(hooks), Arc::clone(discovery), number);
-        from.stopping.spawn_while_running(deliver);
+        from.stopping.spawn_until_shutdown(deliver);
     }
 }

@@ -51,10 +51,10 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
         let started = clock::now();
         let is_current = backups.is_node_up_to_date().await;
         let (made_by, into) = (Arc::clone(&backups), plan.clone());
-        let made = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
-        let made = made.unwrap_or_else(|error| Err(error.to_string()));
-        backups.record_result(made.clone());
-        match made {
+        let created = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
+        let created = created.unwrap_or_else(|error| Err(error.to_string()));
+        backups.record_result(created.clone());
+        match created {
             Ok((_, bytes)) => {
                 last = started;
                 tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
@@ -69,7 +69,7 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
 
 /// Continues the schedule from the newest backup of this node. Warns if there are only backups of another cluster.
 fn resume_schedule(backups: &Backups, dir: &Path) {
-    let (own, foreign) = list(backups, dir);
+    let (own, foreign) = list_backups(backups, dir);
     match (own.last(), foreign.last()) {
         (Some(newest), _) => backups.record_result(Ok((newest.manifest.made_ms, newest.bytes))),
         (None, Some(other)) => tracing::warn!(
@@ -90,7 +90,7 @@ struct BackupFileEntry {
 }
 
 /// The readable backups with this node's ID, oldest first: those of this cluster, and those of other clusters.
-fn list(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<BackupFileEntry>) {
+fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<BackupFileEntry>) {
     let prefix = format!("rnacos-node{}-", backups.node_id());
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -156,7 +156,7 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     };
     fs::create_dir_all(&plan.dir).map_err(at(&plan.dir))?;
     let volume = storage::statvfs(&plan.dir)().map_err(at(&plan.dir))?;
-    let needed = backups.bytes_max();
+    let needed = backups.max_backup_bytes();
     // The directory may be on the same volume as the log, which needs some free space.
     let free = volume
         .free_bytes
@@ -176,7 +176,7 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     written.map_err(at(&path))?;
     let kept = unfinished.verify_and_persist(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
     let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
-    let (mut older, _) = list(backups, &plan.dir);
+    let (mut older, _) = list_backups(backups, &plan.dir);
     older.retain(|file| file.manifest != manifest);
     for old in older.iter().take((older.len() + 1).saturating_sub(plan.keep)) {
         fs::remove_file(&old.path).map_err(at(&old.path))?;

@@ -30,9 +30,9 @@ pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
         }
         if let ClockStatus::Wrong(majority) = verdict
             && since.elapsed() >= LEADER_TRANSFER_DELAY
-            && let Some(to) = successor(&handle, &majority)
+            && let Some(to) = choose_next_leader(&handle, &majority)
             && failures
-                .check(handle.transfer(Some(to), clock::now() + TRANSFER_TIMEOUT).await)
+                .record_result(handle.transfer(Some(to), clock::now() + TRANSFER_TIMEOUT).await)
                 .is_some()
         {
             tracing::warn!(
@@ -44,7 +44,7 @@ pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
 }
 
 /// The best new leader among these members. `None` unless this node is the leader.
-fn successor(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
+fn choose_next_leader(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
     let status = handle.status();
     let peers = status.raft.peers.iter();
     let fit = peers.filter(|peer| {

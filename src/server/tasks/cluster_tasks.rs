@@ -23,25 +23,25 @@ pub(crate) fn start(
     node: &Shutdown,
 ) -> watch::Receiver<Option<Removal>> {
     let (removal, removed) = watch::channel(None);
-    node.spawn_while_running(connections.persist_boots());
-    node.spawn_while_running(removal::watch(
+    node.spawn_until_shutdown(connections.persist_boots());
+    node.spawn_until_shutdown(removal::watch_for_removal(
         handle.clone(),
         connections.transport.clone(),
         removal,
     ));
-    node.spawn_while_running(readdress::announce_address(
+    node.spawn_until_shutdown(readdress::announce_address(
         handle.clone(),
         connections.transport.clone(),
         settings.cluster.node_address.clone(),
     ));
-    node.spawn_while_running(cluster_mismatch::watch(
+    node.spawn_until_shutdown(cluster_mismatch::watch_for_mismatch(
         handle.clone(),
         connections.credentials.token.clone(),
         settings.cluster.clone(),
         Arc::clone(&connections.peers),
     ));
-    node.spawn_while_running(log_compaction::compact_periodically(handle.clone()));
-    node.spawn_while_running(feature_level::raise_feature_level(
+    node.spawn_until_shutdown(log_compaction::compact_periodically(handle.clone()));
+    node.spawn_until_shutdown(feature_level::raise_feature_level(
         handle.clone(),
         Arc::clone(reader),
         Arc::clone(&connections.peers),

@@ -9,7 +9,7 @@ use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
-use engine::probe::{AddressGuard, AllowedChecks, Prober, Probes, ProbesParts};
+use engine::probe::{AddressGuard, AllowedChecks, Prober, ProbeRunner, ProbeRunnerParts};
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
@@ -19,7 +19,7 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The health checks of persistent instances. They can write results once the Raft core has started.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthCheckRunner {
-    probes: Arc<Probes>,
+    probes: Arc<ProbeRunner>,
     reader: Arc<Reader>,
     log: Arc<OnceLock<Handle>>,
 }
@@ -34,14 +34,14 @@ impl HealthCheckRunner {
         let log: Arc<OnceLock<Handle>> = Arc::default();
         let way = Arc::clone(&log);
         let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
-        let probes = Probes::new(ProbesParts {
+        let probes = ProbeRunner::new(ProbeRunnerParts {
             allowed: match settings.health_checks {
                 HealthChecks::Off => AllowedChecks::Off,
                 HealthChecks::Tcp => AllowedChecks::Tcp,
                 HealthChecks::All => AllowedChecks::All,
             },
-            asker: Arc::new(Prober::new(guard)),
-            is_ours: Box::new(move |service| discovery.is_responsible(service)),
+            prober: Arc::new(Prober::new(guard)),
+            is_responsible: Box::new(move |service| discovery.is_responsible(service)),
             report: Box::new(move |changes| {
                 let handle = way.get().cloned();
                 Box::pin(async move {
@@ -61,7 +61,7 @@ impl HealthCheckRunner {
         Ok(checks)
     }
 
-    pub(crate) fn probes(&self) -> Arc<Probes> {
+    pub(crate) fn probes(&self) -> Arc<ProbeRunner> {
         Arc::clone(&self.probes)
     }
 
@@ -90,6 +90,6 @@ impl HealthCheckRunner {
     /// Starts the checks.
     pub(crate) fn start(self, handle: Handle, node: &Shutdown) {
         let _first = self.log.set(handle);
-        node.spawn_while_running(self.probes.run());
+        node.spawn_until_shutdown(self.probes.run());
     }
 }

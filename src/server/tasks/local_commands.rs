@@ -24,7 +24,7 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     };
     let mut logged = String::new();
     loop {
-        match run_next(&access, &dir).await {
+        match run_next_request(&access, &dir).await {
             Ok(()) => {
                 logged.clear();
                 arrivals.next().await;
@@ -41,20 +41,20 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     }
 }
 
-async fn run_next(access: &Access, dir: &Path) -> Result<(), String> {
+async fn run_next_request(access: &Access, dir: &Path) -> Result<(), String> {
     let from = dir.to_path_buf();
     let found = run_blocking(move || LocalCommand::read_pending(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
     let Some(command) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
-    let answer = match access.run_local_command(command.clone()).await {
+    let response = match access.run_local_command(command.clone()).await {
         Ok(lines) => LocalResponse::Done(lines),
-        Err(Error::Invalid(refusal)) => LocalResponse::Refused(refusal),
+        Err(Error::Invalid(rejection)) => LocalResponse::Refused(rejection),
         Err(error) => return Err(error.to_string()),
     };
     let to = dir.to_path_buf();
-    let answered = run_blocking(move || answer.write_response(&command, &to)).await;
+    let answered = run_blocking(move || response.write_response(&command, &to)).await;
     let answered = answered.map_err(|error| error.to_string())?;
     answered.map_err(|error| error.to_string())
 }

@@ -25,11 +25,11 @@ pub(crate) async fn expire_leases(handle: Handle, locks: Arc<AppliedLocks>) {
         if !handle.status().leads() {
             continue;
         }
-        let over = locks.expired_steps(LOCK_EXPIRIES_MAX);
+        let over = locks.expired_leases_and_waits(LOCK_EXPIRIES_MAX);
         if over.is_empty() {
             continue;
         }
-        let command = Command::Lock(Box::new(LockEdit::End(over)));
-        failures.check(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
+        let command = Command::Lock(Box::new(LockEdit::Expire(over)));
+        failures.record_result(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
     }
 }

@@ -80,30 +80,30 @@ pub(crate) async fn sweep(
         }
         let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
         let found = reading
-            .check_blocking(move || find_sweep_candidates(&state, &registry, keep_services))
+            .run_blocking(move || find_sweep_candidates(&state, &registry, keep_services))
             .await;
-        let Some(SweepCandidates { empty, arrived, gone }) = found else {
+        let Some(SweepCandidates { empty, populated, orphaned_overrides }) = found else {
             continue;
         };
         let now_ms = discovery.now_ms();
         let mut empty = services.update(now_ms, empty);
-        empty.extend(arrived);
-        let gone = instances.update(now_ms, gone);
-        propose(&handle, empty, gone, &writing).await;
+        empty.extend(populated);
+        let orphaned_overrides = instances.update(now_ms, orphaned_overrides);
+        propose_sweep(&handle, empty, orphaned_overrides, &writing).await;
     }
 }
 
-type Services = Vec<(ServiceKey, Index)>;
+type ServicesWithLogIndex = Vec<(ServiceKey, Index)>;
 type RemovedInstanceOverrides = Vec<((ServiceKey, Endpoint), Index)>;
 
 /// Service settings and instance overrides that may need cleanup.
 struct SweepCandidates {
     /// Services with settings but no instances, except those that await their first instance.
-    empty: Services,
+    empty: ServicesWithLogIndex,
     /// Services that were awaiting their first instance and now have one.
-    arrived: Services,
+    populated: ServicesWithLogIndex,
     /// Operator overrides whose instance no longer exists.
-    gone: RemovedInstanceOverrides,
+    orphaned_overrides: RemovedInstanceOverrides,
 }
 
 fn find_sweep_candidates(
@@ -111,7 +111,7 @@ fn find_sweep_candidates(
     discovery: &Discovery,
     keep_services: bool,
 ) -> Result<SweepCandidates, ReadError> {
-    let (mut empty, mut arrived) = (Vec::new(), Vec::new());
+    let (mut empty, mut populated) = (Vec::new(), Vec::new());
     let services = if keep_services {
         Vec::new()
     } else {
@@ -120,15 +120,15 @@ fn find_sweep_candidates(
     for part in services.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {
             for (service, changed, awaits_instances) in part {
-                match (awaits_instances, registry.is_without_instances(service)) {
+                match (awaits_instances, registry.is_service_empty(service)) {
                     (false, true) => empty.push((service.clone(), *changed)),
-                    (true, false) => arrived.push((service.clone(), *changed)),
+                    (true, false) => populated.push((service.clone(), *changed)),
                     _ => {}
                 }
             }
         });
     }
-    let mut gone = Vec::new();
+    let mut orphaned_overrides = Vec::new();
     let mut overridden = reader.naming_overrides()?;
     // Overrides with an end time belong to machines under maintenance. These may be down for a long time, and must not
     // receive traffic as soon as they return.
@@ -137,15 +137,15 @@ fn find_sweep_candidates(
         discovery.with_registry(|registry, _| {
             for set in part {
                 if registry.instance(&set.service, &set.endpoint).is_none() {
-                    gone.push(((set.service.clone(), set.endpoint.clone()), set.changed));
+                    orphaned_overrides.push(((set.service.clone(), set.endpoint.clone()), set.changed));
                 }
             }
         });
     }
-    Ok(SweepCandidates { empty, arrived, gone })
+    Ok(SweepCandidates { empty, populated, orphaned_overrides })
 }
 
-async fn propose(handle: &Handle, empty: Services, gone: RemovedInstanceOverrides, failures: &FailureLog) {
+async fn propose_sweep(handle: &Handle, empty: ServicesWithLogIndex, gone: RemovedInstanceOverrides, failures: &FailureLog) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
         let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);
@@ -155,7 +155,7 @@ async fn propose(handle: &Handle, empty: Services, gone: RemovedInstanceOverride
                 .map(|((service, endpoint), index)| (service, endpoint, index))
                 .collect(),
         });
-        match failures.check(handle.propose(command, clock::now() + SWEEP_TIMEOUT).await) {
+        match failures.record_result(handle.propose(command, clock::now() + SWEEP_TIMEOUT).await) {
             Some(Outcome::NamingChanged(0)) => {}
             Some(Outcome::NamingChanged(count)) => {
                 tracing::info!(

@@ -29,7 +29,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
             continue;
         };
         let state = Arc::clone(&reader);
-        let found = reading.check_blocking(move || state.naming_overrides()).await;
+        let found = reading.run_blocking(move || state.naming_overrides()).await;
         let Some(found) = found else { continue };
         let mut over = BTreeMap::<_, Vec<_>>::new();
         for set in found {
@@ -44,7 +44,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
                     endpoints: part.to_vec(),
                     patch: OverridePatch {
                         enabled: Some(true),
-                        over_ms: Some(now_ms),
+                        if_expired_by_ms: Some(now_ms),
                         ..OverridePatch::default()
                     },
                 });
@@ -56,7 +56,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
                 };
                 let deadline = clock::now() + APPLY_TIMEOUT;
                 let proposed = handle.propose_by(Some(author), command, deadline).await;
-                if writing.check(proposed).is_some() {
+                if writing.record_result(proposed).is_some() {
                     tracing::info!(
                         service = service.grouped_name(),
                         count = part.len(),

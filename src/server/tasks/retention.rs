@@ -33,7 +33,7 @@ const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
 const APPLIED_RETENTION_FILE: &str = "retention";
 
 /// The retention task of a node.
-pub(crate) struct Retention {
+pub(crate) struct RetentionTask {
     handle: Handle,
     reader: Arc<Reader>,
     clock: Arc<WallClock>,
@@ -42,14 +42,14 @@ pub(crate) struct Retention {
     applied_file: PathBuf,
 }
 
-impl Retention {
+impl RetentionTask {
     pub(crate) fn new(
         handle: Handle,
         reader: Arc<Reader>,
         clock: Arc<WallClock>,
         settings: &Settings,
-    ) -> Retention {
-        Retention {
+    ) -> RetentionTask {
+        RetentionTask {
             handle,
             reader,
             clock,
@@ -70,7 +70,7 @@ impl Retention {
                 && !is_setting_applied
                 && let Some(now_ms) = self.clock.trusted_now_ms()
             {
-                is_setting_applied = failures.check(self.apply_setting(now_ms).await).is_some();
+                is_setting_applied = failures.record_result(self.apply_audit_retention(now_ms).await).is_some();
             }
             // Followers count the intervals too. Otherwise each new leader would trim immediately.
             if last.elapsed() < self.interval {
@@ -78,16 +78,16 @@ impl Retention {
             }
             last = clock::now();
             if may_trim && let Some(now_ms) = self.clock.stable_now_ms(self.interval) {
-                failures.check(self.trim_history(now_ms).await);
-                failures.check(self.trim_audit(now_ms, 1).await);
+                failures.record_result(self.trim_history(now_ms).await);
+                failures.record_result(self.trim_audit(now_ms, 1).await);
             }
         }
     }
 
     /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the days that it no longer covers.
-    async fn apply_setting(&self, now_ms: i64) -> anyhow::Result<()> {
+    async fn apply_audit_retention(&self, now_ms: i64) -> anyhow::Result<()> {
         let (file, days) = (self.applied_file.clone(), self.audit_days);
-        let before = run_blocking(move || read_days(&file)).await??;
+        let before = run_blocking(move || read_retention_days(&file)).await??;
         if days < before {
             self.trim_audit(now_ms, before - days).await?;
         }
@@ -140,7 +140,7 @@ impl Retention {
 }
 
 /// Reads the number of retention days from a file. A missing or corrupt file counts as the default.
-fn read_days(file: &Path) -> Result<u32, storage::StorageError> {
+fn read_retention_days(file: &Path) -> Result<u32, storage::StorageError> {
     let text = storage::read_whole_file(file)?.and_then(|bytes| String::from_utf8(bytes).ok());
     Ok(text
         .and_then(|text| text.trim().parse().ok())

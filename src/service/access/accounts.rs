@@ -30,7 +30,7 @@ pub struct Accounts {
     /// Whether new passwords must satisfy the password policy.
     strong_passwords: bool,
     /// Defines the roles that are mapped from SSO and LDAP groups.
-    company: Company,
+    external_auth: Company,
     stopping: Shutdown,
 }
 
@@ -42,7 +42,7 @@ pub struct AccessFilter<'a> {
     /// Role name to match; empty for all roles.
     pub role: &'a str,
     /// If true, the filters match substrings of the name, with `*` as a wildcard.
-    pub parts: bool,
+    pub is_substring: bool,
     /// If true, matching is case-insensitive.
     pub ignores_case: bool,
 }
@@ -51,7 +51,7 @@ impl AccessFilter<'_> {
     fn matches(&self, wanted: &str, name: &str) -> bool {
         let part = wanted.trim_matches('*');
         wanted.is_empty()
-            || match (self.parts, self.ignores_case) {
+            || match (self.is_substring, self.ignores_case) {
                 (true, true) => name.to_lowercase().contains(&part.to_lowercase()),
                 (true, false) => name.contains(part),
                 (false, _) => name == wanted,
@@ -84,7 +84,7 @@ impl Accounts {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             strong_passwords: settings.strong_passwords,
-            company: settings.company.clone(),
+            external_auth: settings.company.clone(),
             stopping: shared.stopping.clone(),
         }
     }
@@ -102,11 +102,11 @@ impl Accounts {
             Some(password) => password.to_owned(),
             None => domain::model::Md5::of(&rand::random::<[u8; 32]>()).to_string(),
         };
-        let edit = DirectoryEdit::Begin {
+        let edit = DirectoryEdit::CreateFirstAdmin {
             user: DEFAULT_ADMIN_NAME.into(),
             password: self.hash_new_password(&password).await?,
         };
-        self.apply_edit(edit, &Caller::without_permission_check(Identity::Nobody, from))
+        self.apply_edit(edit, &Caller::without_permission_check(Identity::Anonymous, from))
             .await?;
         Ok((DEFAULT_ADMIN_NAME, password))
     }
@@ -156,11 +156,11 @@ impl Accounts {
         let directory = self.state.access_directory();
         let known = directory.user(user);
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
-        let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
-        if is_own && known.company.is_some() {
+        let is_own = matches!(&caller.identity, Identity::User(name) if **name == *user);
+        if is_own && known.external.is_some() {
             // A local password would remain valid after the external account is closed.
-            let why = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
-            return Err(Error::Invalid(why.to_owned()));
+            let reason = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
+            return Err(Error::Invalid(reason.to_owned()));
         }
         let password = self.hash_new_password(password).await?;
         let edit = DirectoryEdit::SetPassword {
@@ -275,7 +275,7 @@ impl Accounts {
                 .bindings()
                 .any(|(one, _)| one == role);
         if is_mapped {
-            if !self.company.names_role(role) {
+            if !self.external_auth.names_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
             self.require_external_accounts_level()?;
@@ -310,7 +310,7 @@ impl Accounts {
     }
 
     /// A page of bindings, each a role and a user.
-    pub fn bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
+    pub fn role_bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
         let directory = self.state.access_directory();
         let is_wanted = |(role, user): &(&str, &str)| {
             wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
@@ -367,10 +367,10 @@ impl Accounts {
     pub(in crate::service) async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {
         match self.propose_edit(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
-            Outcome::AccessRefused(DirectoryError::Begun) => {
+            Outcome::AccessRefused(DirectoryError::AlreadyInitialized) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
             }
-            Outcome::AccessRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
+            Outcome::AccessRefused(rejection) => Err(Error::Invalid(rejection.to_string())),
             other => Err(unexpected_outcome_error(other)),
         }
     }
@@ -387,8 +387,8 @@ impl Accounts {
             return;
         }
         let (log, account) = (self.log.clone(), account.clone());
-        let command = Command::Access(Box::new(DirectoryEdit::CompanyAnswer { account, login_ms }));
-        self.stopping.spawn_while_running(async move {
+        let command = Command::Access(Box::new(DirectoryEdit::AccountStatus { account, login_ms }));
+        self.stopping.spawn_until_shutdown(async move {
             let deadline = clock::now() + log.write_timeout();
             if let Err(error) = log.consensus().propose(command, deadline).await {
                 tracing::warn!(%error, "failed to store the status of an external account; it will be stored at the next login");

@@ -40,7 +40,7 @@ pub struct ListedApiToken {
 
 impl ListedApiToken {
     /// Validity period of the token.
-    pub fn validity(&self) -> Validity {
+    pub fn validity_period(&self) -> Validity {
         Validity {
             from_ms: self.created_ms,
             until_ms: self.expires_ms,

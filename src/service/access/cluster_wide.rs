@@ -45,22 +45,22 @@ pub struct ClusterLogins {
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterAccess<'a> {
     pub(super) access: &'a Access,
-    pub(super) others: &'a PeerQuerier,
+    pub(super) peers: &'a PeerQuerier,
 }
 
 impl Access {
     /// Returns a handle for access control operations that also query the other nodes.
-    pub fn cluster_wide<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
-        ClusterAccess { access: self, others }
+    pub fn cluster_wide<'a>(&'a self, peers: &'a PeerQuerier) -> ClusterAccess<'a> {
+        ClusterAccess { access: self, peers }
     }
 }
 
 impl ClusterAccess<'_> {
     /// Requests on all nodes that would be rejected if logins were required.
     pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
-        let (mut requests, mut silent) = (self.access.observed.rows(), Vec::new());
+        let (mut requests, mut silent) = (self.access.unauthorized_requests.rows(), Vec::new());
         for (member, seen) in self
-            .others
+            .peers
             .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})
             .await
         {
@@ -89,7 +89,7 @@ impl ClusterAccess<'_> {
             return;
         };
         self.access.record_logouts(&[login]);
-        self.others
+        self.peers
             .broadcast(&PeerQuery::EndLogins { logins: vec![login] })
             .await;
     }
@@ -102,7 +102,7 @@ impl ClusterAccess<'_> {
         let mut pause = INITIAL_LOGOUT_POLL_INTERVAL;
         loop {
             let known = self
-                .others
+                .peers
                 .query_connected::<Vec<(u64, u64)>>(&PeerQuery::EndedLogins {})
                 .await;
             pause = if known.is_empty() {
@@ -120,12 +120,12 @@ impl ClusterAccess<'_> {
 
     /// Successful and failed logins on all nodes.
     pub async fn cluster_logins(&self) -> ClusterLogins {
-        let here = self.others.own_id();
+        let here = self.peers.own_id();
         let of_node =
             |node: u64, rows: Vec<LoginRecord>| rows.into_iter().map(move |row| LoginRecord { node, ..row });
         let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
         let mut silent = Vec::new();
-        for (member, rows) in self.others.query::<Vec<LoginRecord>>(&PeerQuery::Logins {}).await {
+        for (member, rows) in self.peers.query::<Vec<LoginRecord>>(&PeerQuery::Logins {}).await {
             match rows {
                 Some(rows) => all.extend(of_node(member.id.0, rows)),
                 None => silent.push(member.id.0),

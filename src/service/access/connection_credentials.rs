@@ -31,10 +31,10 @@ impl fmt::Debug for ConnectionCredentials {
 
 #[derive(Clone)]
 struct PresentedCredential {
-    who: Identity,
+    identity: Identity,
     /// The token; `None` for user and password.
     token: Option<Box<str>>,
-    proven: VerifiedPrincipal,
+    principal: VerifiedPrincipal,
 }
 
 /// The principal of the credentials, as it was when they were first presented.
@@ -43,9 +43,9 @@ enum VerifiedPrincipal {
     User(Arc<User>),
     ApiToken(TokenHash),
     /// A token of the identity provider, with its expiry as Unix time in seconds.
-    Program(u64),
+    OidcClient(u64),
     /// Any caller with read access to the settings or the data directory.
-    Machine,
+    LocalCli,
 }
 
 impl VerifiedPrincipal {
@@ -53,8 +53,8 @@ impl VerifiedPrincipal {
         match (self, other) {
             (VerifiedPrincipal::User(one), VerifiedPrincipal::User(other)) => one == other,
             (VerifiedPrincipal::ApiToken(one), VerifiedPrincipal::ApiToken(other)) => one == other,
-            (VerifiedPrincipal::Program(one), VerifiedPrincipal::Program(other)) => one == other,
-            (VerifiedPrincipal::Machine, VerifiedPrincipal::Machine) => true,
+            (VerifiedPrincipal::OidcClient(one), VerifiedPrincipal::OidcClient(other)) => one == other,
+            (VerifiedPrincipal::LocalCli, VerifiedPrincipal::LocalCli) => true,
             _ => false,
         }
     }
@@ -64,28 +64,28 @@ impl PresentedCredential {
     /// False if the user or API token was deleted, even if it was recreated with the same name, or if a password change
     /// has revoked the user's logins.
     fn is_valid(&self, directory: &Directory) -> bool {
-        match (&self.proven, &self.who) {
+        match (&self.principal, &self.identity) {
             (VerifiedPrincipal::User(then), Identity::User(name)) => directory
                 .user(name)
                 .is_some_and(|now| (now.created, now.tokens_since) == (then.created, then.tokens_since)),
             (VerifiedPrincipal::User(_), _) => false,
             (VerifiedPrincipal::ApiToken(hash), _) => directory.token_by_hash(hash).is_some(),
-            (VerifiedPrincipal::Program(_), Identity::Program(program)) if program.is_locked(directory) => {
+            (VerifiedPrincipal::OidcClient(_), Identity::OidcClient(program)) if program.is_locked(directory) => {
                 false
             }
-            (VerifiedPrincipal::Program(ends_s), _) => {
+            (VerifiedPrincipal::OidcClient(ends_s), _) => {
                 tokens::now_s() < ends_s.saturating_add(PROVIDER_TOKEN_GRACE_S)
             }
-            (VerifiedPrincipal::Machine, _) => true,
+            (VerifiedPrincipal::LocalCli, _) => true,
         }
     }
 
     /// True if the user's password has not changed since these credentials were first presented. This cannot be
     /// determined for an external account.
     fn is_password_unchanged(&self, directory: &Directory) -> bool {
-        match (&self.proven, &self.who) {
+        match (&self.principal, &self.identity) {
             (VerifiedPrincipal::User(then), Identity::User(name)) => {
-                then.company.is_none() && directory.user(name) == Some(then)
+                then.external.is_none() && directory.user(name) == Some(then)
             }
             _ => false,
         }
@@ -96,11 +96,11 @@ impl ConnectionCredentials {
     /// Stores credentials. Returns whether they are new.
     fn add(&self, login: PresentedCredential) -> bool {
         let mut shown = self.lock();
-        let is_known = |one: &PresentedCredential| one.who == login.who && one.token == login.token;
+        let is_known = |one: &PresentedCredential| one.identity == login.identity && one.token == login.token;
         if let Some(known) = shown.iter_mut().find(|one| is_known(one)) {
             // A token stays bound to the password that was current when the token was first presented. A valid password
             // is always the current one, so it replaces the stored credentials.
-            let is_renewed = login.token.is_none() && !known.proven.is_same(&login.proven);
+            let is_renewed = login.token.is_none() && !known.principal.is_same(&login.principal);
             if is_renewed {
                 *known = login;
             }
@@ -152,17 +152,17 @@ impl Access {
                 let directory = self.directory();
                 let login = login.filter(|login| login.is_password_unchanged(&directory));
                 return match login {
-                    Some(login) => Ok((login.who, false)),
+                    Some(login) => Ok((login.identity, false)),
                     None => Err(TokenError::Expired.into()),
                 };
             }
             Err(denied) => return Err(denied),
         };
-        let is_new = self.verified_principal(&who, credentials).is_some_and(|proven| {
+        let is_new = self.verified_principal(&who, credentials).is_some_and(|principal| {
             shown.add(PresentedCredential {
-                who: who.clone(),
+                identity: who.clone(),
                 token: credentials.token.map(Box::from),
-                proven,
+                principal,
             })
         });
         Ok((who, is_new))
@@ -172,7 +172,7 @@ impl Access {
     /// been changed.
     fn verified_principal(&self, who: &Identity, credentials: &Credentials<'_>) -> Option<VerifiedPrincipal> {
         Some(match who {
-            Identity::Nobody | Identity::Follower => return None,
+            Identity::Anonymous | Identity::RegistrySync => return None,
             Identity::User(name) => {
                 let user = Arc::clone(self.directory().user(name)?);
                 // IMPORTANT: the token must be checked after the user is read. Otherwise a token that a password change
@@ -183,8 +183,8 @@ impl Access {
                 VerifiedPrincipal::User(user)
             }
             Identity::Token(_) => VerifiedPrincipal::ApiToken(TokenHash::from_token(credentials.token?)?),
-            Identity::Program(program) => VerifiedPrincipal::Program(program.ends_s),
-            Identity::Server | Identity::Machine => VerifiedPrincipal::Machine,
+            Identity::OidcClient(program) => VerifiedPrincipal::OidcClient(program.expires_s),
+            Identity::Server | Identity::LocalCli => VerifiedPrincipal::LocalCli,
         })
     }
 
@@ -193,7 +193,7 @@ impl Access {
         let directory = self.directory();
         let shown = shown.lock();
         let valid = shown.iter().rev().filter(|login| login.is_valid(&directory));
-        valid.map(|login| login.who.clone()).collect()
+        valid.map(|login| login.identity.clone()).collect()
     }
 
     /// Checks that at least one of these identities has the permission.
@@ -205,7 +205,7 @@ impl Access {
         identities: &[Identity],
         needs: &AccessRequirement<'_>,
     ) -> Result<(), AccessDenied> {
-        let mut denied = self.check_permission(&Identity::Nobody, needs);
+        let mut denied = self.check_permission(&Identity::Anonymous, needs);
         for who in identities {
             denied = self.check_permission(who, needs);
             if denied.is_ok() {

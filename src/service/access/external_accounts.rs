@@ -37,7 +37,7 @@ pub struct ExternalAuthenticator {
     ldap: Option<LdapAuthenticator>,
     pub(super) oidc: Option<OidcAuthenticator>,
     /// Accounts that could not log in, because another user has their name.
-    strangers: Mutex<VecDeque<UnlinkedAccount>>,
+    unlinked_accounts: Mutex<VecDeque<UnlinkedAccount>>,
 }
 
 /// An external account that cannot log in, because another user has its name. An administrator can link the two.
@@ -73,16 +73,16 @@ impl ExternalAuthenticator {
                 .as_ref()
                 .map(|oidc| OidcAuthenticator::new(oidc, proxy))
                 .transpose()?,
-            strangers: Mutex::default(),
+            unlinked_accounts: Mutex::default(),
         })
     }
 
     fn unlinked_accounts(&self) -> MutexGuard<'_, VecDeque<UnlinkedAccount>> {
-        self.strangers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unlinked_accounts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn record_unlinked_account(&self, login: &ExternalLogin) {
-        let Account { source, id, name } = &login.company.account;
+        let Account { source, id, name } = &login.external.account;
         let mut strangers = self.unlinked_accounts();
         strangers.retain(|one| (&*one.source, &*one.id) != (&**source, &**id));
         if strangers.len() == UNLINKED_ACCOUNTS_MAX {
@@ -101,13 +101,13 @@ impl ExternalAuthenticator {
 impl Access {
     /// The reason why the LDAP server is unavailable; `None` if it responds or is not configured.
     pub fn ldap_failure(&self) -> Option<String> {
-        self.company.ldap.as_ref()?.failure()
+        self.external_auth.ldap.as_ref()?.unavailability_reason()
     }
 
     /// Accounts that could not log in on this node, because another user has their name.
     pub(in crate::service) fn unlinked_accounts(&self) -> Vec<UnlinkedAccount> {
         let directory = self.directory();
-        let strangers = self.company.unlinked_accounts();
+        let strangers = self.external_auth.unlinked_accounts();
         let linked = |one: &&UnlinkedAccount| directory.user_of_account(&one.source, &one.id).is_none();
         strangers.iter().filter(linked).cloned().collect()
     }
@@ -120,7 +120,7 @@ impl Access {
         password: &str,
         from: IpAddr,
     ) -> Option<std::result::Result<Arc<str>, AccessDenied>> {
-        let ldap = self.company.ldap.as_ref()?;
+        let ldap = self.external_auth.ldap.as_ref()?;
         let is_local = || {
             let directory = self.directory();
             !directory.is_initialized() || local_password_hash(&directory, user).is_some()
@@ -159,17 +159,17 @@ impl Access {
         let known = self
             .directory()
             .user(&user.to_lowercase())
-            .and_then(|user| user.company.clone());
-        let known = known.filter(|known| &*known.account.source == LDAP && !known.has_left);
+            .and_then(|user| user.external.clone());
+        let known = known.filter(|known| &*known.account.source == LDAP && !known.is_deactivated);
         let id = known.as_ref().map(|known| &*known.account.id);
         // Try twice: the first attempt may find a cached account whose user was deleted locally.
         for _ in 0..2 {
             let enter = async |login| self.record_external_login(login, from).await.map(drop);
             match ldap.check_credentials(user, password, id, enter).await {
                 Err(denied) => return Some(Err(denied)),
-                Ok(LdapOutcome::Silent) => return Some(Err(AccessDenied::CompanySilent)),
-                Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::Gone)) => {
-                    if let (LdapOutcome::Gone, Some(known)) = (verdict, &known) {
+                Ok(LdapOutcome::Unavailable) => return Some(Err(AccessDenied::ProviderUnavailable)),
+                Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::AccountRemoved)) => {
+                    if let (LdapOutcome::AccountRemoved, Some(known)) = (verdict, &known) {
                         self.accounts.record_account_status(&known.account, None);
                     }
                     if is_new {
@@ -179,7 +179,7 @@ impl Access {
                     }
                     return None;
                 }
-                Ok(LdapOutcome::Proven(id)) => {
+                Ok(LdapOutcome::Authenticated(id)) => {
                     let directory = self.directory();
                     let Some(name) = directory.user_of_account(LDAP, &id) else {
                         ldap.evict_credentials(user, password);
@@ -207,18 +207,18 @@ impl Access {
         from: IpAddr,
     ) -> std::result::Result<Arc<str>, AccessDenied> {
         let directory = self.directory();
-        let account = &login.company.account;
+        let account = &login.external.account;
         let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
         if let Some(name) = directory.user_of_account(&source, &id) {
             let user = directory.user(name);
             if user.is_some_and(|user| user.locked) {
                 return Err(AccessDenied::Locked);
             }
-            let known = user.and_then(|user| user.company.as_ref());
-            if let Some(known) = known.filter(|known| known.has_same_login_data(&login.company)) {
-                if login.company.login_ms.saturating_sub(known.login_ms) > LOGIN_RECORD_INTERVAL_MS {
+            let known = user.and_then(|user| user.external.as_ref());
+            if let Some(known) = known.filter(|known| known.has_same_login_data(&login.external)) {
+                if login.external.login_ms.saturating_sub(known.login_ms) > LOGIN_RECORD_INTERVAL_MS {
                     self.accounts
-                        .record_account_status(account, Some(login.company.login_ms));
+                        .record_account_status(account, Some(login.external.login_ms));
                 }
                 return Ok(Arc::clone(name));
             }
@@ -236,7 +236,7 @@ impl Access {
         let stored = self
             .accounts
             .propose_edit(
-                DirectoryEdit::CompanyLogin(login.clone()),
+                DirectoryEdit::ExternalLogin(login.clone()),
                 &Caller::without_permission_check(who, from),
             )
             .await;
@@ -247,19 +247,19 @@ impl Access {
             }
             Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
             Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(AccessDenied::Locked),
-            Ok(Outcome::AccessRefused(DirectoryError::NotBegun)) => Err(AccessDenied::NoAdministrator),
+            Ok(Outcome::AccessRefused(DirectoryError::NotInitialized)) => Err(AccessDenied::NoAdministrator),
             other => {
-                let why = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
-                tracing::warn!(user = %login.user, "failed to store the login of an external account: {why}");
+                let reason = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
+                tracing::warn!(user = %login.user, "failed to store the login of an external account: {reason}");
                 Err(AccessDenied::NotStored)
             }
         }
     }
 
     fn reject_name_conflict(&self, login: &ExternalLogin) -> AccessDenied {
-        self.company.record_unlinked_account(login);
+        self.external_auth.record_unlinked_account(login);
         tracing::warn!(
-            target: "rnacos::audit", user = %login.user, source = %login.company.account.source,
+            target: "rnacos::audit", user = %login.user, source = %login.external.account.source,
             "an external account has the same name as an existing user; an administrator can link them"
         );
         AccessDenied::NameTaken
@@ -302,7 +302,7 @@ impl Access {
 /// True if the name is unavailable for a new user: another user has it (ignoring case), or it is reserved in the audit
 /// log.
 fn is_user_name_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
-    let is_reserved = [Identity::Server, Identity::Machine]
+    let is_reserved = [Identity::Server, Identity::LocalCli]
         .iter()
         .any(|other| other.name() == name)
         || ["token ", "client ", "person "]

@@ -27,7 +27,7 @@ type FailureCounterKey = (IpAddr, Option<Box<str>>);
 
 /// The address under which failures are counted. A single machine usually has an entire IPv6 /64 network, so those
 /// addresses share their counters.
-fn counted_address(from: IpAddr) -> IpAddr {
+fn rate_limit_address(from: IpAddr) -> IpAddr {
     match from.to_canonical() {
         IpAddr::V6(ip) => IpAddr::V6((u128::from(ip) & !u128::from(u64::MAX)).into()),
         ip @ IpAddr::V4(_) => ip,
@@ -38,7 +38,7 @@ fn counted_address(from: IpAddr) -> IpAddr {
 #[derive(Debug)]
 pub(super) struct LoginFailureLimiter {
     per_minute: u32,
-    counted: Mutex<HashMap<FailureCounterKey, FailureCounter>>,
+    counters: Mutex<HashMap<FailureCounterKey, FailureCounter>>,
 }
 
 #[derive(Debug)]
@@ -59,7 +59,7 @@ impl FailureCounter {
         }
     }
 
-    fn is_current(&self, now: Instant) -> bool {
+    fn is_within_window(&self, now: Instant) -> bool {
         now.duration_since(self.since) < FAILURE_WINDOW
     }
 }
@@ -69,39 +69,39 @@ impl LoginFailureLimiter {
     pub(super) fn new(per_minute: u32) -> LoginFailureLimiter {
         LoginFailureLimiter {
             per_minute,
-            counted: Mutex::default(),
+            counters: Mutex::default(),
         }
     }
 
     /// True if this attempt must be rejected without checking the password.
     pub(super) fn is_blocked(&self, from: IpAddr, user: &str, password: &PasswordFingerprint) -> bool {
-        let (now, from) = (clock::now(), counted_address(from));
-        let counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+        let (now, from) = (clock::now(), rate_limit_address(from));
+        let counted = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
         let current = |key| {
             counted
                 .get(&key)
-                .filter(|count: &&FailureCounter| count.is_current(now))
+                .filter(|count: &&FailureCounter| count.is_within_window(now))
         };
         let of_user =
             current((from, Some(user.into()))).is_some_and(|count| match count.attempts.get(password) {
                 Some(attempts) => *attempts >= self.per_minute,
                 None => count.attempts.len() >= self.per_minute as usize,
             });
-        let most = self.per_minute.saturating_mul(ADDRESS_LIMIT_FACTOR);
-        of_user || current((from, None)).is_some_and(|count| count.failures >= most)
+        let max = self.per_minute.saturating_mul(ADDRESS_LIMIT_FACTOR);
+        of_user || current((from, None)).is_some_and(|count| count.failures >= max)
     }
 
     /// Counts a wrong password.
     pub(super) fn record(&self, from: IpAddr, user: &str, password: PasswordFingerprint) {
-        let (now, from) = (clock::now(), counted_address(from));
-        let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+        let (now, from) = (clock::now(), rate_limit_address(from));
+        let mut counted = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
         if counted.len() >= COUNTERS_MAX {
             self.evict(&mut counted, now);
         }
         for key in [(from, Some(user.into())), (from, None)] {
             let is_user = key.1.is_some();
             let count = counted.entry(key).or_insert_with(|| FailureCounter::new(now));
-            if !count.is_current(now) {
+            if !count.is_within_window(now) {
                 *count = FailureCounter::new(now);
             }
             count.failures = count.failures.saturating_add(1);
@@ -172,9 +172,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn eviction_keeps_blocked_clients_blocked() {
         let failures = LoginFailureLimiter::new(2);
-        let refused = IpAddr::from([10, 0, 0, 1]);
-        failures.record(refused, "ann", password(1));
-        failures.record(refused, "ann", password(2));
+        let rejected = IpAddr::from([10, 0, 0, 1]);
+        failures.record(rejected, "ann", password(1));
+        failures.record(rejected, "ann", password(2));
         for other in 0..u32::try_from(COUNTERS_MAX).expect("small") {
             failures.record(
                 IpAddr::from((0x0b00_0000 + other).to_be_bytes()),
@@ -182,8 +182,8 @@ mod tests {
                 password(1),
             );
         }
-        assert!(blocks_new_password(&failures, refused, "ann"));
-        assert!(failures.counted.lock().unwrap().len() <= COUNTERS_MAX + 1);
+        assert!(blocks_new_password(&failures, rejected, "ann"));
+        assert!(failures.counters.lock().unwrap().len() <= COUNTERS_MAX + 1);
     }
 
     #[tokio::test(start_paused = true)]

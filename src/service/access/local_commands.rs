@@ -30,7 +30,7 @@ impl Access {
             // Catch up first: each change is validated against the stored users, which must not be stale.
             self.log.catch_up().await?;
         }
-        let caller = Caller::without_permission_check(Identity::Machine, LOCAL_ADDRESS);
+        let caller = Caller::without_permission_check(Identity::LocalCli, LOCAL_ADDRESS);
         let warning = self.command_warning(&command);
         let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
@@ -78,15 +78,15 @@ impl Access {
                 let missing = format!(
                     "permission not found: {role} {resource} {actions} (see `rnacos permission list`)"
                 );
-                self.require_removal(revoke, missing).await?;
+                self.remove_existing(revoke, missing).await?;
                 format!("revoked {actions} on {resource} from role {role}")
             }
-            LocalCommand::Ticket => return Ok(vec![self.tickets.issue()]),
-            LocalCommand::Users => return Ok(self.user_lines()),
-            LocalCommand::Roles => return Ok(self.binding_lines(false)),
-            LocalCommand::RolesAsJson => return Ok(self.binding_lines(true)),
-            LocalCommand::Permissions => return Ok(self.permission_lines(false)),
-            LocalCommand::PermissionsAsJson => return Ok(self.permission_lines(true)),
+            LocalCommand::Ticket => return Ok(vec![self.local_tokens.issue()]),
+            LocalCommand::Users => return Ok(self.format_user_list()),
+            LocalCommand::Roles => return Ok(self.format_role_bindings(false)),
+            LocalCommand::RolesAsJson => return Ok(self.format_role_bindings(true)),
+            LocalCommand::Permissions => return Ok(self.format_permissions(false)),
+            LocalCommand::PermissionsAsJson => return Ok(self.format_permissions(true)),
         };
         tracing::warn!(target: "rnacos::audit", "local command: {done}");
         Ok([done].into_iter().chain(warning).collect())
@@ -97,7 +97,7 @@ impl Access {
         let unbind = self.accounts.unbind_role(role, user, caller);
         let named = user.unwrap_or("USER");
         let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
-        self.require_removal(unbind, missing).await?;
+        self.remove_existing(unbind, missing).await?;
         Ok(format!(
             "removed role {role} from {}",
             user.unwrap_or("all users")
@@ -128,7 +128,7 @@ impl Access {
                 let id = resource.split(':').next().filter(|id| !id.contains('*'))?;
                 let all = self.state.namespaces();
                 let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
-                Some(format!("{WARNING_PREFIX}{}", UnknownNamespace::find(id, &all)?))
+                Some(format!("{WARNING_PREFIX}{}", UnknownNamespace::detect(id, &all)?))
             }
             LocalCommand::Bind { role, .. }
                 if role == ADMINISTRATOR_ROLE && self.state.approval_rules().any_requires_approval() =>
@@ -147,7 +147,7 @@ impl Access {
         }
     }
 
-    fn user_lines(&self) -> Vec<String> {
+    fn format_user_list(&self) -> Vec<String> {
         self.accounts
             .users(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
@@ -163,15 +163,15 @@ impl Access {
         self.accounts
             .apply_edit(
                 edit,
-                &Caller::without_permission_check(Identity::Machine, LOCAL_ADDRESS),
+                &Caller::without_permission_check(Identity::LocalCli, LOCAL_ADDRESS),
             )
             .await
     }
 
-    fn binding_lines(&self, is_json: bool) -> Vec<String> {
+    fn format_role_bindings(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
-            .bindings(&AccessFilter::default(), UNLIMITED_PAGE)
+            .role_bindings(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
             .into_iter();
         let line = |(role, user)| match is_json {
@@ -181,7 +181,7 @@ impl Access {
         all.map(line).collect()
     }
 
-    fn permission_lines(&self, is_json: bool) -> Vec<String> {
+    fn format_permissions(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
             .permissions(&AccessFilter::default(), UNLIMITED_PAGE)
@@ -196,17 +196,17 @@ impl Access {
 
     /// Removes a role or a permission, and fails if it does not exist. The HTTP API ignores that case, but the command
     /// reports it, because a typo would leave the permission in place.
-    async fn require_removal(
+    async fn remove_existing(
         &self,
         removal: impl Future<Output = Result<()>>,
         missing: String,
     ) -> Result<()> {
-        let rights = || (self.binding_lines(false), self.permission_lines(false));
+        let rights = || (self.format_role_bindings(false), self.format_permissions(false));
         let before = rights();
         removal.await?;
         if rights() == before {
-            let why = format!("{NOT_FOUND_ERROR_PREFIX}{missing}");
-            return Err(Error::Invalid(why));
+            let reason = format!("{NOT_FOUND_ERROR_PREFIX}{missing}");
+            return Err(Error::Invalid(reason));
         }
         Ok(())
     }

@@ -58,15 +58,15 @@ pub struct LoginRecord {
 /// Logins on this node. Successful ones are stored separately, so that a flood of failures does not evict them.
 #[derive(Debug, Default)]
 pub(super) struct LoginHistory {
-    right: Mutex<VecDeque<LoginRecord>>,
-    wrong: Mutex<VecDeque<LoginRecord>>,
+    successes: Mutex<VecDeque<LoginRecord>>,
+    failures: Mutex<VecDeque<LoginRecord>>,
 }
 
 impl LoginHistory {
     pub(super) fn lock_rows(&self, event: LoginResult) -> MutexGuard<'_, VecDeque<LoginRecord>> {
         let rows = match event {
-            LoginResult::LoggedIn => &self.right,
-            LoginResult::Refused | LoginResult::LockedOut => &self.wrong,
+            LoginResult::LoggedIn => &self.successes,
+            LoginResult::Refused | LoginResult::LockedOut => &self.failures,
         };
         rows.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -24,9 +24,9 @@ pub(super) type PasswordFingerprint = [u8; 32];
 pub(super) struct PasswordVerifier {
     /// Random per-process key. Without it, cached fingerprints are useless for guessing passwords.
     key: [u8; 32],
-    right: Mutex<HashSet<PasswordFingerprint>>,
+    verified: Mutex<HashSet<PasswordFingerprint>>,
     /// Limits hashing to half of the CPU cores.
-    places: Semaphore,
+    hash_permits: Semaphore,
 }
 
 impl std::fmt::Debug for PasswordVerifier {
@@ -40,8 +40,8 @@ impl PasswordVerifier {
         let cores = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
         PasswordVerifier {
             key: rand::random(),
-            right: Mutex::default(),
-            places: Semaphore::new(cores.div_ceil(2)),
+            verified: Mutex::default(),
+            hash_permits: Semaphore::new(cores.div_ceil(2)),
         }
     }
 
@@ -53,7 +53,7 @@ impl PasswordVerifier {
     /// True if the password matches the hash. Pass `None` for an unknown user: the call takes the same time and returns
     /// false.
     pub(super) async fn verify(&self, hash: Option<PasswordHash>, password: &str) -> bool {
-        let Ok(_place) = self.places.acquire().await else {
+        let Ok(_place) = self.hash_permits.acquire().await else {
             return false;
         };
         // A concurrent login may have verified the same password while this one was waiting.
@@ -78,7 +78,7 @@ impl PasswordVerifier {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, HashSet<PasswordFingerprint>> {
-        self.right.lock().unwrap_or_else(PoisonError::into_inner)
+        self.verified.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Computes the cache key for a password. It covers the hash, which changes with the password, so an old password

@@ -16,24 +16,24 @@ impl Access {
     /// The caller does not have the permission.
     pub fn check_caller_permission(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
         if self.requires_auth(caller.area) {
-            self.check_permission(&caller.who, needs)?;
+            self.check_permission(&caller.identity, needs)?;
             // Writes are confirmed against the revision at which the request was admitted, so that revision must also
             // allow them.
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
-                self.check_permission_with_directory(|| Arc::clone(&admitted.directory), &caller.who, needs)?;
+                self.check_permission_with_directory(|| Arc::clone(&admitted.directory), &caller.identity, needs)?;
             }
-        } else if caller.asked.is_some() {
-            self.record_served(caller, self.check_permission(&caller.who, needs).err());
+        } else if caller.request_info.is_some() {
+            self.record_would_reject(caller, self.check_permission(&caller.identity, needs).err());
         }
         Ok(())
     }
 
     /// Records a request that would be rejected if logins were required.
-    fn record_served(&self, caller: &Caller, denied: Option<AccessDenied>) {
+    fn record_would_reject(&self, caller: &Caller, denied: Option<AccessDenied>) {
         if let Some((request, denied)) = unauthorized_request(caller).zip(denied) {
-            self.observed.record_served(&request, denied);
+            self.unauthorized_requests.record_served(&request, denied);
         }
     }
 }
@@ -73,14 +73,14 @@ impl CallerPermissions {
         resources: impl Iterator<Item = Resource<'r>>,
         action: Action,
     ) -> Result<()> {
-        let (mut is_some_permitted, mut refused) = (false, None);
+        let (mut is_some_permitted, mut rejected) = (false, None);
         for resource in resources {
             match self.check_permission(&resource, action) {
                 Ok(()) => is_some_permitted = true,
-                Err(error) => refused = Some(error),
+                Err(error) => rejected = Some(error),
             }
         }
-        match refused {
+        match rejected {
             Some(error) if !is_some_permitted => return Err(error),
             Some(_) => self.record_rejected(AccessDenied::NotAllowed),
             None => {}
@@ -103,12 +103,12 @@ impl CallerPermissions {
     /// The caller may read nothing in that scope.
     pub fn visibility_filter(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
         let CallerPermissions { access, caller } = self;
-        let find = || access.visibility_filter(&caller.who, kind, namespace.map(NamespaceId::as_str));
+        let find = || access.visibility_filter(&caller.identity, kind, namespace.map(NamespaceId::as_str));
         if access.requires_auth(caller.area) {
             return Ok(find()?);
         }
-        if caller.asked.is_some() {
-            access.record_served(caller, find().err());
+        if caller.request_info.is_some() {
+            access.record_would_reject(caller, find().err());
         }
         Ok(VisibilityFilter::everything())
     }
@@ -131,18 +131,18 @@ impl CallerPermissions {
     /// Records that the request, or a part of it, was rejected.
     pub fn record_rejected(&self, denied: AccessDenied) {
         if let Some(request) = unauthorized_request(&self.caller) {
-            self.access.observed.record_rejected(&request, denied);
+            self.access.unauthorized_requests.record_rejected(&request, denied);
         }
     }
 }
 
 fn unauthorized_request(caller: &Caller) -> Option<UnauthorizedRequest<'_>> {
-    let asked = caller.asked.as_ref()?;
+    let asked = caller.request_info.as_ref()?;
     Some(UnauthorizedRequest {
         from: caller.address?,
         client: &asked.client,
         application: &asked.application,
         user: caller.user(),
-        asked: (asked.method, &asked.request),
+        operation: (asked.method, &asked.request),
     })
 }

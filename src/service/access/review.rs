@@ -6,9 +6,9 @@ use std::ops::Add;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PermissionReview {
     /// Number of listeners, subscriptions and patterns that this check suspended.
-    pub ended: usize,
+    pub suspended: usize,
     /// Number of listeners, subscriptions and patterns that this check resumed.
-    pub revived: usize,
+    pub resumed: usize,
     /// Total number of listeners, subscriptions and patterns that are now suspended.
     pub withheld: usize,
 }
@@ -18,8 +18,8 @@ impl Add for PermissionReview {
 
     fn add(self, other: PermissionReview) -> PermissionReview {
         PermissionReview {
-            ended: self.ended + other.ended,
-            revived: self.revived + other.revived,
+            suspended: self.suspended + other.suspended,
+            resumed: self.resumed + other.resumed,
             withheld: self.withheld + other.withheld,
         }
     }

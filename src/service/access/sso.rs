@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use identity::oidc::{AccessTokenError, LoginRedirect, OidcAuthenticator, OidcError, flow_key};
+use identity::oidc::{AccessTokenError, LoginRedirect, OidcAuthenticator, OidcError, derive_flow_key};
 pub use identity::oidc::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use serde::Serialize;
 
@@ -40,8 +40,8 @@ impl SsoLoginError {
     /// Error code for the login page, which shows the localized message.
     pub fn code(self) -> &'static str {
         match self {
-            SsoLoginError::Provider(OidcError::Silent) => "silent",
-            SsoLoginError::Provider(OidcError::Late) => "late",
+            SsoLoginError::Provider(OidcError::Unavailable) => "silent",
+            SsoLoginError::Provider(OidcError::TimedOut) => "late",
             SsoLoginError::Provider(OidcError::Refused) => "refused",
             SsoLoginError::Provider(OidcError::Invalid) => "invalid",
             SsoLoginError::Denied(AccessDenied::Locked) => "locked",
@@ -54,7 +54,7 @@ impl SsoLoginError {
 impl Access {
     /// Returns the login methods that the login page offers.
     pub fn login_methods(&self) -> LoginMethods {
-        let (settings, oidc) = (&self.settings.company, self.company.oidc.as_ref());
+        let (settings, oidc) = (&self.settings.company, self.external_auth.oidc.as_ref());
         LoginMethods {
             with_form: settings.with_passwords || settings.ldap.is_some(),
             with_provider: oidc.is_some(),
@@ -64,7 +64,7 @@ impl Access {
 
     /// The callback URL of this server, to which the provider redirects the browser. `None` without a provider.
     pub fn sso_callback_url(&self) -> Option<&str> {
-        self.company.oidc.as_ref().map(OidcAuthenticator::redirect_url)
+        self.external_auth.oidc.as_ref().map(OidcAuthenticator::redirect_url)
     }
 
     /// Starts an SSO login, after which the browser returns to the given console page.
@@ -114,10 +114,10 @@ impl Access {
     /// Returns the identity provider, and the shared key that lets any node complete an SSO login.
     fn provider_and_flow_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
         let unknown = SsoLoginError::Denied(AccessDenied::Starting);
-        let oidc = self.company.oidc.as_ref().ok_or(unknown)?;
+        let oidc = self.external_auth.oidc.as_ref().ok_or(unknown)?;
         let directory = self.directory();
         let secret = directory.secret().ok_or(unknown)?;
-        Ok((oidc, flow_key(secret)))
+        Ok((oidc, derive_flow_key(secret)))
     }
 
     /// The logout URL of the provider; `None` if it has none.
@@ -125,7 +125,7 @@ impl Access {
     /// # Errors
     /// The provider does not respond.
     pub async fn sso_logout_url(&self) -> Result<Option<String>, SsoLoginError> {
-        match &self.company.oidc {
+        match &self.external_auth.oidc {
             Some(oidc) => oidc.logout_url().await.map_err(SsoLoginError::Provider),
             None => Ok(None),
         }
@@ -136,15 +136,15 @@ impl Access {
         &self,
         token: &str,
     ) -> Option<Result<Identity, AccessDenied>> {
-        let oidc = self.company.oidc.as_ref()?;
+        let oidc = self.external_auth.oidc.as_ref()?;
         Some(match oidc.authenticate_application(token).await? {
             Ok(found) => {
-                let name = match &found.person {
+                let name = match &found.user {
                     Some(person) => format!("person {} via {}", person.name, found.name),
                     None => format!("client {}", found.name),
                 };
-                let account = found.person.map(|person| Account {
-                    source: oidc.source().into(),
+                let account = found.user.map(|person| Account {
+                    source: oidc.account_source().into(),
                     id: person.id,
                     name: person.name,
                 });
@@ -152,14 +152,14 @@ impl Access {
                     name: name.into(),
                     account: account.map(Arc::new),
                     roles: found.roles,
-                    ends_s: found.ends_s,
+                    expires_s: found.expires_s,
                 };
                 match program.is_locked(&self.directory()) {
                     true => Err(AccessDenied::Locked),
-                    false => Ok(Identity::Program(program)),
+                    false => Ok(Identity::OidcClient(program)),
                 }
             }
-            Err(AccessTokenError::Silent) => Err(AccessDenied::CompanySilent),
+            Err(AccessTokenError::Unavailable) => Err(AccessDenied::ProviderUnavailable),
             Err(AccessTokenError::Expired) => Err(TokenError::Expired.into()),
             Err(AccessTokenError::Refused) => Err(TokenError::Signature.into()),
         })
@@ -167,7 +167,7 @@ impl Access {
 
     /// True for local users who may not use the console because it requires an external account. Local administrators
     /// are always allowed, so that a provider outage does not lock everyone out.
-    pub fn is_only_for_applications(&self, who: &Identity) -> bool {
+    pub fn is_console_login_denied(&self, who: &Identity) -> bool {
         let Identity::User(name) = who else { return false };
         if self.settings.company.with_passwords {
             return false;

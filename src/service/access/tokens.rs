@@ -25,10 +25,10 @@ const CACHED_TOKENS_MAX: usize = 65_536;
 /// Verified tokens, and the keys that verify them.
 #[derive(Debug, Default)]
 pub(super) struct TokenCache {
-    checked: RwLock<HashMap<Box<str>, VerifiedToken>>,
-    kept: RwLock<Option<CachedTokenKeys>>,
+    verified: RwLock<HashMap<Box<str>, VerifiedToken>>,
+    cached_keys: RwLock<Option<CachedTokenKeys>>,
     /// Console sessions that were logged out.
-    ended: Mutex<RevokedSessions>,
+    revoked_sessions: Mutex<RevokedSessions>,
 }
 
 /// Cached keys, and the secrets in the replicated state from which they were derived.
@@ -73,7 +73,7 @@ impl Access {
         let keys = self.keys();
         let known = self
             .tokens
-            .checked
+            .verified
             .read()
             .unwrap_or_else(PoisonError::into_inner)
             .get(token)
@@ -112,14 +112,14 @@ impl Access {
             created: claims.created,
             issued: claims.issued.min(latest),
         };
-        let kept = self.tokens.kept.read().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.tokens.cached_keys.read().unwrap_or_else(PoisonError::into_inner);
         let are_current = kept.as_ref().is_some_and(|kept| Arc::ptr_eq(&kept.keys, keys));
         if !are_current {
             return Ok(checked);
         }
         let mut all = self
             .tokens
-            .checked
+            .verified
             .write()
             .unwrap_or_else(PoisonError::into_inner);
         if all.len() >= CACHED_TOKENS_MAX {
@@ -139,7 +139,7 @@ impl Access {
             false => self.settings.token_ttl_s,
         };
         // Bounds how long a user keeps a valid token after the external account is closed.
-        let most_s = if known.company.is_some() {
+        let most_s = if known.external.is_some() {
             EXTERNAL_TOKEN_TTL_MAX_S
         } else {
             u32::MAX
@@ -202,24 +202,24 @@ impl Access {
 
     /// Console sessions that were logged out, for reporting to another node.
     pub(in crate::service) fn logouts(&self) -> Vec<(u64, u64)> {
-        self.lock_logouts().all().collect()
+        self.lock_logouts().session_expiries().collect()
     }
 
     fn lock_logouts(&self) -> MutexGuard<'_, RevokedSessions> {
-        self.tokens.ended.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tokens.revoked_sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The token keys; `None` while there is no secret. When the secrets in the state change, new keys are derived and
     /// the token cache is cleared.
     pub(super) fn keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.directory();
-        let kept = self.tokens.kept.read().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.tokens.cached_keys.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
             return Some(Arc::clone(&kept.keys));
         }
         drop(kept);
-        let keys = Arc::new(keys(self.settings.token_keys.as_deref(), &directory)?);
-        let mut kept = self.tokens.kept.write().unwrap_or_else(PoisonError::into_inner);
+        let keys = Arc::new(derive_token_keys(self.settings.token_keys.as_deref(), &directory)?);
+        let mut kept = self.tokens.cached_keys.write().unwrap_or_else(PoisonError::into_inner);
         *kept = Some(CachedTokenKeys {
             secret: directory.secret().cloned(),
             secrets: Arc::clone(directory.secrets()),
@@ -227,7 +227,7 @@ impl Access {
         });
         let mut checked = self
             .tokens
-            .checked
+            .verified
             .write()
             .unwrap_or_else(PoisonError::into_inner);
         checked.clear();
@@ -237,21 +237,21 @@ impl Access {
 
 /// Derives this node's token keys. The first configured secret is used for signing once the other nodes know
 /// it. Until then, or if none is configured, the cluster secret is used.
-fn keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
-    let (made, secrets) = (directory.secret(), directory.secrets());
+fn derive_token_keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
+    let (created, secrets) = (directory.secret(), directory.secrets());
     let own = own.map(TokenKeys::secrets).unwrap_or_default();
     let is_known =
-        |secret: &str| secrets.cluster.is_empty() || secrets.set.iter().any(|set| **set == *secret);
+        |secret: &str| secrets.cluster.is_empty() || secrets.configured.iter().any(|set| **set == *secret);
     let signing = own.first().map(AsRef::as_ref).filter(|secret| is_known(secret));
     let signing = signing
-        .or(made.map(AsRef::as_ref))
+        .or(created.map(AsRef::as_ref))
         .or(own.first().map(AsRef::as_ref))?;
     let mut keys = TokenKeys::parse(signing).ok()?;
-    let set = secrets.set.iter().map(AsRef::as_ref);
+    let set = secrets.configured.iter().map(AsRef::as_ref);
     let lasting = own
         .iter()
         .map(AsRef::as_ref)
-        .chain(made.map(AsRef::as_ref))
+        .chain(created.map(AsRef::as_ref))
         .chain(set);
     for secret in lasting.filter(|secret| *secret != signing) {
         keys.add_accepted_secret(secret, u64::MAX);

@@ -39,7 +39,7 @@ pub struct UnauthorizedRequest<'a> {
     /// The user, or the name that the client claims.
     pub user: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
-    pub asked: (&'static str, &'a str),
+    pub operation: (&'static str, &'a str),
 }
 
 /// Requests of the same kind from the same client.
@@ -80,11 +80,11 @@ pub struct UnauthorizedRequestLog {
     rows: Mutex<HashMap<u64, UnauthorizedRequestSummary>>,
     hasher: RandomState,
     /// Number of served requests that would be rejected if logins were required.
-    refusable: AtomicU64,
+    would_reject: AtomicU64,
     /// Number of rejected requests.
-    refused: AtomicU64,
+    rejected: AtomicU64,
     /// Addresses whose rejected requests were logged recently.
-    logged: FailureLogLimiter<IpAddr>,
+    log_limiter: FailureLogLimiter<IpAddr>,
 }
 
 impl Default for UnauthorizedRequestLog {
@@ -92,9 +92,9 @@ impl Default for UnauthorizedRequestLog {
         UnauthorizedRequestLog {
             rows: Mutex::default(),
             hasher: RandomState::default(),
-            refusable: AtomicU64::new(0),
-            refused: AtomicU64::new(0),
-            logged: FailureLogLimiter::new(),
+            would_reject: AtomicU64::new(0),
+            rejected: AtomicU64::new(0),
+            log_limiter: FailureLogLimiter::new(),
         }
     }
 }
@@ -105,7 +105,7 @@ enum RequestDisposition {
     /// Served, because no login was required.
     Served,
     /// Rejected.
-    Refused,
+    Rejected,
 }
 
 impl UnauthorizedRequestLog {
@@ -116,14 +116,14 @@ impl UnauthorizedRequestLog {
 
     /// Records a rejected request. Also logs it, at most once a minute per address.
     pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.record(request, RequestDisposition::Refused, denied, clock::wall_ms());
-        if let Some(silent) = self.logged.record(request.from, clock::now()) {
+        self.record(request, RequestDisposition::Rejected, denied, clock::wall_ms());
+        if let Some(silent) = self.log_limiter.record(request.from, clock::now()) {
             let UnauthorizedRequest {
                 from,
                 client,
                 application,
                 user,
-                asked: (verb, what),
+                operation: (verb, what),
             } = *request;
             tracing::warn!(
                 target: "rnacos::audit", %from, client, application, user, silent,
@@ -140,12 +140,12 @@ impl UnauthorizedRequestLog {
 
     /// Total number of served requests that would be rejected if logins were required.
     pub fn would_reject_count(&self) -> u64 {
-        self.refusable.load(Ordering::Relaxed)
+        self.would_reject.load(Ordering::Relaxed)
     }
 
     /// Total number of rejected application requests.
     pub fn rejected_count(&self) -> u64 {
-        self.refused.load(Ordering::Relaxed)
+        self.rejected.load(Ordering::Relaxed)
     }
 
     /// Rows of this node from the last day, latest first.
@@ -161,8 +161,8 @@ impl UnauthorizedRequestLog {
         now_ms: i64,
     ) {
         let count = match answered {
-            RequestDisposition::Served => &self.refusable,
-            RequestDisposition::Refused => &self.refused,
+            RequestDisposition::Served => &self.would_reject,
+            RequestDisposition::Rejected => &self.rejected,
         };
         count.fetch_add(1, Ordering::Relaxed);
         self.add_to_row(request, answered, denied, now_ms, 1);
@@ -182,16 +182,16 @@ impl UnauthorizedRequestLog {
             client,
             application,
             user,
-            asked,
+            operation,
         } = *request;
         let key = self
             .hasher
-            .hash_one((from, client, application, user, asked, answered));
+            .hash_one((from, client, application, user, operation, answered));
         let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(seen) = rows.get_mut(&key) {
             seen.count += more;
             seen.last_ms = now_ms;
-            if answered == RequestDisposition::Refused {
+            if answered == RequestDisposition::Rejected {
                 seen.reason = denied.to_string();
             }
             return;
@@ -208,9 +208,9 @@ impl UnauthorizedRequestLog {
             application: truncate(application),
             user: truncate(user),
             source: String::new(),
-            request: format!("{} {}", asked.0, asked.1),
+            request: format!("{} {}", operation.0, operation.1),
             reason: denied.to_string(),
-            refused: answered == RequestDisposition::Refused,
+            refused: answered == RequestDisposition::Rejected,
             count: 1,
             first_ms: now_ms,
             last_ms: now_ms,
@@ -272,14 +272,14 @@ impl Access {
             .filter(|_| has_ended)
             .and_then(|token| self.keys()?.verify_token(token, 0).ok());
         match (who, claims, credentials.login) {
-            (Identity::Nobody, Some(claims), _) => {
+            (Identity::Anonymous, Some(claims), _) => {
                 let directory = self.directory();
                 let is_locked = directory
                     .user(&claims.user)
                     .is_some_and(|user| user.locked && user.created == claims.created);
                 (claims.user, if is_locked { AccessDenied::Locked } else { denied })
             }
-            (Identity::Nobody, None, Some((user, _))) => (user.to_owned(), denied),
+            (Identity::Anonymous, None, Some((user, _))) => (user.to_owned(), denied),
             _ => (who.name().to_owned(), denied),
         }
     }
@@ -297,7 +297,7 @@ mod tests {
             client,
             application: "",
             user: "",
-            asked: ("GET", "/v1/cs/configs"),
+            operation: ("GET", "/v1/cs/configs"),
         }
     }
 
@@ -318,7 +318,7 @@ mod tests {
         );
         observed.record(
             &request("a", 2),
-            RequestDisposition::Refused,
+            RequestDisposition::Rejected,
             AccessDenied::NotAllowed,
             30,
         );
@@ -352,6 +352,6 @@ mod tests {
         let list = observed.list(RETENTION_MS + 1);
         assert_eq!(list.len(), 1, "a new row takes the place of old ones");
         assert!(list.iter().all(|seen| seen.client.len() <= TEXT_BYTES_MAX));
-        assert_eq!(observed.refusable.load(Ordering::Relaxed), ROWS_MAX as u64 + 11);
+        assert_eq!(observed.would_reject.load(Ordering::Relaxed), ROWS_MAX as u64 + 11);
     }
 }

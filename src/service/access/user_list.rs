@@ -67,7 +67,7 @@ impl Access {
         if directory.user_roles(name).next().is_some() {
             return None;
         }
-        let company = directory.user(name).and_then(|user| user.company.as_ref());
+        let company = directory.user(name).and_then(|user| user.external.as_ref());
         let administrators = directory.users().map(|(name, _)| name);
         let administrators = administrators.filter(|name| directory.is_administrator(name));
         Some(NoRoleNotice {
@@ -75,15 +75,15 @@ impl Access {
                 .take(LISTED_ADMINISTRATORS_MAX)
                 .map(str::to_owned)
                 .collect(),
-            lacks_groups: company.is_some_and(|company| company.lacks_groups),
+            lacks_groups: company.is_some_and(|company| company.groups_missing),
             missing_claim: self.missing_claim(company.map(AsRef::as_ref)),
         })
     }
 
     /// The name of the groups claim, if the identity provider omitted it at the user's last login.
     fn missing_claim(&self, company: Option<&ExternalUser>) -> Option<String> {
-        let oidc = self.company.oidc.as_ref()?;
-        let lacks_groups = company.is_some_and(|company| company.lacks_groups);
+        let oidc = self.external_auth.oidc.as_ref()?;
+        let lacks_groups = company.is_some_and(|company| company.groups_missing);
         lacks_groups.then(|| oidc.groups_claim().to_owned())
     }
 
@@ -103,12 +103,12 @@ impl Access {
     fn listed_user(&self, username: &str) -> ListedUser {
         let directory = self.directory();
         let user = directory.user(username);
-        let company = user.and_then(|user| user.company.as_ref());
+        let company = user.and_then(|user| user.external.as_ref());
         let owned = |roles: &mut dyn Iterator<Item = &str>| roles.map(str::to_owned).collect();
         ListedUser {
             source: company.map(|company| company.account.source.to_string()),
             company_name: company.map(|company| company.account.name.to_string()),
-            lacks_groups: company.is_some_and(|company| company.lacks_groups),
+            lacks_groups: company.is_some_and(|company| company.groups_missing),
             missing_claim: self.missing_claim(company.map(AsRef::as_ref)),
             roles: owned(&mut directory.bound_roles(username)),
             mapped_roles: owned(&mut directory.mapped_roles(username)),
@@ -127,7 +127,7 @@ impl ClusterAccess<'_> {
         let users = page.items.clone();
         let mut last = vec![self.access.last_logins(&users)];
         let question = PeerQuery::LastLogins { users };
-        last.extend(self.others.query_connected::<LastLogins>(&question).await);
+        last.extend(self.peers.query_connected::<LastLogins>(&question).await);
         page.map(|username| {
             let mut user = self.access.listed_user(&username);
             let latest = last.iter().filter_map(|logins| logins.get(&user.username)).max();
@@ -140,7 +140,7 @@ impl ClusterAccess<'_> {
     pub async fn cluster_unlinked_accounts(&self) -> Vec<UnlinkedAccount> {
         let mut all = self.access.unlinked_accounts();
         for strangers in self
-            .others
+            .peers
             .query_connected::<Vec<UnlinkedAccount>>(&PeerQuery::Strangers {})
             .await
         {

@@ -54,7 +54,7 @@ impl Access {
         })
         .await;
         let known = match self.check_password(user, password, from).await {
-            Ok(user) if strict && self.is_only_for_applications(&Identity::User(Arc::clone(&user))) => {
+            Ok(user) if strict && self.is_console_login_denied(&Identity::User(Arc::clone(&user))) => {
                 return Err(AccessDenied::OnlyForApplications);
             }
             Ok(user) => {
@@ -216,5 +216,5 @@ impl<'a> Credentials<'a> {
 /// The hash of a local password. External users have none.
 pub(super) fn local_password_hash(directory: &Directory, user: &str) -> Option<PasswordHash> {
     let user = directory.user(user)?;
-    user.company.is_none().then(|| user.password.clone())
+    user.external.is_none().then(|| user.password.clone())
 }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::store::{Document, Store, ai_rejection_error, check_version, retry_on_conflict};
+use super::store::{AiConfigDocument, AiStore, ai_rejection_error, check_version, retry_on_conflict};
 use crate::service::base::caller::Caller;
 use crate::service::naming::ServiceName;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::ai::agent::{self, InvalidAgentCard, Summary};
+use domain::ai::agent::{self, InvalidAgentCard, AgentSummary};
 use domain::ai::{Object, name_from_service_name, string_field};
 use domain::config::batch::StepPrecondition;
 use domain::config::{Entry, Pattern, Query};
@@ -53,7 +53,7 @@ fn version_not_found(name: &str, version: &str) -> Error {
 /// The agents of the AI registry.
 #[derive(Debug)]
 pub struct Agents {
-    pub(super) store: Store,
+    pub(super) store: AiStore,
 }
 
 impl Agents {
@@ -118,11 +118,11 @@ impl Agents {
         &self,
         release: &AgentRelease,
         card: &Object,
-        known: Option<(Arc<Entry>, Summary)>,
+        known: Option<(Arc<Entry>, AgentSummary)>,
         caller: &Caller,
     ) -> Result<Release> {
         let namespace = &release.namespace;
-        let expected = known.as_ref().map_or(StepPrecondition::Nothing, |(entry, _)| {
+        let expected = known.as_ref().map_or(StepPrecondition::Absent, |(entry, _)| {
             StepPrecondition::Content(entry.md5)
         });
         let mut summary = known.map(|(_, summary)| summary).unwrap_or_default();
@@ -146,11 +146,11 @@ impl Agents {
             );
             return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
         }
-        summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
+        summary.release_version(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
         let mut changes = Release::for_ai_entry(namespace, name);
-        let card = Document {
+        let card = AiConfigDocument {
             key: ConfigKey::new(
                 namespace,
                 agent::AGENT_CARD_GROUP,
@@ -159,7 +159,7 @@ impl Agents {
             content: Value::Object(stored).to_string(),
             name,
             tags: agent::CARD_TAG.to_owned(),
-            expected: StepPrecondition::Anything,
+            expected: StepPrecondition::Any,
         };
         self.store.add_publish_step(&mut changes, card, caller)?;
         self.store.add_publish_step(
@@ -170,14 +170,14 @@ impl Agents {
         Ok(changes)
     }
 
-    fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, Summary)> {
+    fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, AgentSummary)> {
         let key = ConfigKey::new(
             namespace,
             agent::AGENT_SUMMARY_GROUP,
             &agent::encode_agent_name(name),
         );
         let entry = self.store.configs.state.get(&key)?;
-        let summary = Summary::read(&entry.content)?;
+        let summary = AgentSummary::parse(&entry.content)?;
         Some((entry, summary))
     }
 
@@ -287,7 +287,7 @@ impl Agents {
             .configs
             .state
             .for_each(&query, &VisibilityFilter::everything(), |entry| {
-                let summary = Summary::read(&entry.content);
+                let summary = AgentSummary::parse(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
                 found
                     .extend(summary.filter(|summary| {
@@ -329,7 +329,7 @@ impl Agents {
             if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
                 let all = || summary.versions().map(str::to_owned).collect();
                 for version in version.map_or_else(all, |version| vec![version.to_owned()]) {
-                    summary.remove(&version);
+                    summary.remove_version(&version);
                     if !self.is_card_of_another_agent(namespace, name, &version) {
                         let key = ConfigKey::new(
                             namespace,
@@ -337,7 +337,7 @@ impl Agents {
                             &agent::card_data_id(name, &version),
                         );
                         self.store
-                            .add_removal_step(&mut release, key, StepPrecondition::Anything, caller);
+                            .add_removal_step(&mut release, key, StepPrecondition::Any, caller);
                     }
                 }
                 let expected = StepPrecondition::Content(entry.md5);
@@ -391,16 +391,16 @@ impl Agents {
 fn summary_document<'a>(
     namespace: &NamespaceId,
     name: &'a str,
-    summary: &Summary,
+    summary: &AgentSummary,
     expected: StepPrecondition,
-) -> Document<'a> {
-    Document {
+) -> AiConfigDocument<'a> {
+    AiConfigDocument {
         key: ConfigKey::new(
             namespace,
             agent::AGENT_SUMMARY_GROUP,
             &agent::encode_agent_name(name),
         ),
-        content: summary.write(),
+        content: summary.to_config_content(),
         name,
         tags: agent::AGENT_TAG.to_owned(),
         expected,

@@ -36,34 +36,34 @@ pub(super) struct ClientEndpointCache(Mutex<EndpointScan>);
 #[derive(Debug, Default)]
 struct EndpointScan {
     /// Time and duration of the last scan.
-    read: Option<(Instant, Duration)>,
-    places: HashMap<Box<str>, Vec<ClientEndpoint>>,
+    last_scan: Option<(Instant, Duration)>,
+    by_client: HashMap<Box<str>, Vec<ClientEndpoint>>,
 }
 
 impl ClientEndpointCache {
     pub(super) fn endpoints(&self, registry: &ServiceRegistry, client: &str) -> Vec<ClientEndpoint> {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let pause = if seen.places.contains_key(client) {
+        let pause = if seen.by_client.contains_key(client) {
             RESCAN_INTERVAL_MS
         } else {
             UNKNOWN_CLIENT_RESCAN_MS
         };
         let started = clock::now();
-        let is_due = seen.read.is_none_or(|(at, took)| {
+        let is_due = seen.last_scan.is_none_or(|(at, took)| {
             started.duration_since(at) >= Duration::from_millis(pause).max(took * SCAN_INTERVAL_FACTOR)
         });
         if is_due {
-            seen.places = scan_endpoints(registry);
-            seen.read = Some((started, clock::now().duration_since(started)));
+            seen.by_client = scan_endpoints(registry);
+            seen.last_scan = Some((started, clock::now().duration_since(started)));
         }
-        seen.places.get(client).cloned().unwrap_or_default()
+        seen.by_client.get(client).cloned().unwrap_or_default()
     }
 
     /// Adds an endpoint that was just registered on this node, because its first heartbeat may arrive before the next
     /// scan.
     pub(super) fn add(&self, client: &str, place: ClientEndpoint) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let places = seen.places.entry(client.into()).or_default();
+        let places = seen.by_client.entry(client.into()).or_default();
         if !places.contains(&place) {
             places.push(place);
         }
@@ -71,7 +71,7 @@ impl ClientEndpointCache {
 
     pub(super) fn remove(&self, client: &str, place: &ClientEndpoint) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(places) = seen.places.get_mut(client) {
+        if let Some(places) = seen.by_client.get_mut(client) {
             places.retain(|known| known != place);
         }
     }
@@ -79,7 +79,7 @@ impl ClientEndpointCache {
     /// Evicts a client whose cached endpoints are stale.
     pub(super) fn evict(&self, client: &str) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.places.remove(client);
+        seen.by_client.remove(client);
     }
 }
 

@@ -39,7 +39,7 @@ pub struct McpEndpointRegistration {
     /// Port of the endpoint.
     pub port: u16,
     /// The ID that the client has chosen for itself.
-    pub program: String,
+    pub client_id: String,
 }
 
 /// Validates a client-chosen ID.
@@ -47,11 +47,11 @@ pub struct McpEndpointRegistration {
 /// # Errors
 /// The ID is missing or invalid.
 pub fn validate_client_id(id: Option<&str>) -> Result<&str> {
-    let is_right = |id: &&str| {
+    let is_correct = |id: &&str| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b':' | b'-');
         !id.is_empty() && id.len() <= CLIENT_ID_LENGTH_MAX && id.bytes().all(is_plain)
     };
-    id.filter(is_right).ok_or_else(|| {
+    id.filter(is_correct).ok_or_else(|| {
         Error::Invalid(format!(
             "the X-Nacos-Client-Id header must be 1 to {CLIENT_ID_LENGTH_MAX} characters long and contain only letters, digits and \
              . _ : -"
@@ -71,7 +71,7 @@ impl McpServers {
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (server, client) = (&*registration.server, &*registration.program);
+        let (server, client) = (&*registration.server, &*registration.client_id);
         let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
             (preserved::HEARTBEAT_TIMEOUT, UNHEALTHY_TIMEOUT_MS.to_string()),
@@ -101,7 +101,7 @@ impl McpServers {
             .registry
             .register(service, endpoint, instance, true)
             .await?;
-        self.programs.add(client, place);
+        self.client_endpoints.add(client, place);
         Ok(())
     }
 
@@ -119,8 +119,8 @@ impl McpServers {
         self.store
             .releases
             .check_permission(caller, server, Action::Write)?;
-        let client = &registration.program;
-        for place in self.programs.endpoints(&self.store.registry, client) {
+        let client = &registration.client_id;
+        for place in self.client_endpoints.endpoints(&self.store.registry, client) {
             let is_it = *place.server == *registration.server
                 && place.service.namespace_id() == registration.namespace
                 && address::same_host(&place.endpoint.ip, &registration.address)
@@ -136,7 +136,7 @@ impl McpServers {
                     .registry
                     .deregister(place.service.clone(), leaving, caller)
                     .await?;
-                self.programs.remove(client, &place);
+                self.client_endpoints.remove(client, &place);
             }
         }
         Ok(())
@@ -148,7 +148,7 @@ impl McpServers {
     /// # Errors
     /// The client has no endpoints, or one has expired. The client then registers all of them again.
     pub async fn heartbeat(&self, client: &str, caller: &Caller) -> Result<()> {
-        let mut places = self.programs.endpoints(&self.store.registry, client);
+        let mut places = self.client_endpoints.endpoints(&self.store.registry, client);
         places.retain(|place| {
             self.store
                 .check_service_permission(caller, &place.service, Action::Write)
@@ -165,7 +165,7 @@ impl McpServers {
         }
         // A caller without permissions must not be able to evict another client's cached endpoints.
         if has_places {
-            self.programs.evict(client);
+            self.client_endpoints.evict(client);
         }
         Err(ai_rejection_error(
             AiRejection::NoClient,

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use domain::access::VisibilityFilter;
-use domain::ai::mcp::{self, Summary};
+use domain::ai::mcp::{self, McpServerSummary};
 use domain::config::batch::StepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
@@ -22,7 +22,7 @@ const DELETED_VERSIONS_MAX: usize = 10_000;
 /// A stored MCP server.
 pub(super) struct IndexedMcpServer {
     pub(super) entry: Arc<Entry>,
-    pub(super) summary: Summary,
+    pub(super) summary: McpServerSummary,
 }
 
 impl IndexedMcpServer {
@@ -179,7 +179,7 @@ impl McpIndex {
         let entry = self
             .state
             .get(&ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, data_id))?;
-        let summary = Summary::read(&entry.content)?;
+        let summary = McpServerSummary::parse(&entry.content)?;
         Some(IndexedMcpServer { entry, summary })
     }
 
@@ -228,5 +228,5 @@ fn server_name_from_summary(entry: &Entry) -> Option<Box<str>> {
     if entry.content.len() > SUMMARY_BYTES_MAX || mcp::parse_summary_data_id(entry.key.data_id()).is_none() {
         return None;
     }
-    Summary::read(&entry.content).map(|summary| summary.name().into())
+    McpServerSummary::parse(&entry.content).map(|summary| summary.name().into())
 }

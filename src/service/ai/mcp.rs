@@ -8,10 +8,10 @@ use serde_json::value::RawValue;
 
 use super::client_endpoints::ClientEndpointCache;
 use super::index::{IndexedMcpServer, McpIndex};
-use super::store::{Store, ai_rejection_error, referenced_service_key};
+use super::store::{AiStore, ai_rejection_error, referenced_service_key};
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::ai::mcp::{self, ServiceRef, Summary};
+use domain::ai::mcp::{self, ServiceRef, McpServerSummary};
 use domain::ai::{Object, string_field};
 use domain::config::Pattern;
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
@@ -62,11 +62,11 @@ impl ServerJson {
 /// The MCP servers of the AI registry.
 #[derive(Debug)]
 pub struct McpServers {
-    pub(super) store: Store,
+    pub(super) store: AiStore,
     /// The servers by name.
     pub(super) index: Arc<McpIndex>,
     /// Clients that register endpoints over HTTP.
-    pub(super) programs: ClientEndpointCache,
+    pub(super) client_endpoints: ClientEndpointCache,
 }
 
 /// The kind of client that reads a server.
@@ -99,12 +99,12 @@ impl McpServers {
             return self.require_server(namespace, name);
         }
         let known = self.index.find(namespace, name);
-        let known = known.filter(|known| self.is_in_registry(namespace, &known.summary.0, caller));
+        let known = known.filter(|known| self.is_listed_in_mcp_registry(namespace, &known.summary.0, caller));
         known.ok_or_else(|| server_not_found(namespace, name))
     }
 
     /// Whether the server with this summary is visible to [`McpClientKind::Registry`].
-    pub fn is_in_registry(&self, namespace: &NamespaceId, summary: &Object, caller: &Caller) -> bool {
+    pub fn is_listed_in_mcp_registry(&self, namespace: &NamespaceId, summary: &Object, caller: &Caller) -> bool {
         let (name, is_public) = (
             string_field(summary, "name"),
             string_field(summary, "scope") == Some("PUBLIC"),
@@ -125,7 +125,7 @@ impl McpServers {
         name: &str,
         audience: McpClientKind,
         caller: &Caller,
-    ) -> Result<Summary> {
+    ) -> Result<McpServerSummary> {
         Ok(self.visible_server(namespace, name, audience, caller)?.summary)
     }
 
@@ -174,7 +174,7 @@ impl McpServers {
         summary.add_response_fields(&mut server, id, namespace, version);
         if !mcp::is_local(&server) {
             let failed = RefCell::new(None);
-            let (back, front) = mcp::addresses(&server, |service| {
+            let (back, front) = mcp::resolve_endpoints(&server, |service| {
                 let found = self.healthy_addresses(service, namespace, name, caller);
                 found
                     .map_err(|error| failed.replace(Some(error)))
@@ -255,7 +255,7 @@ impl McpServers {
             self.store
                 .registry
                 .describe(service)?
-                .set
+                .settings
                 .metadata
                 .get(name)?
                 .to_owned(),
@@ -334,7 +334,7 @@ impl McpServers {
             .releases
             .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Write)?;
         let known = self.require_server(namespace, name)?;
-        let service = self.version_service(
+        let service = self.service_for_version(
             namespace,
             &known,
             version.or(known.summary.latest()).unwrap_or_default(),
@@ -352,11 +352,11 @@ impl McpServers {
         let known = self.require_server(namespace, name)?;
         let versions = known.summary.version_states();
         Ok(versions
-            .filter_map(|(version, _)| self.version_service(namespace, &known, version).ok())
+            .filter_map(|(version, _)| self.service_for_version(namespace, &known, version).ok())
             .collect())
     }
 
-    fn version_service(
+    fn service_for_version(
         &self,
         namespace: &NamespaceId,
         known: &IndexedMcpServer,

@@ -5,11 +5,11 @@ use serde_json::value::RawValue;
 
 use super::index::IndexedMcpServer;
 use super::mcp::{McpServers, server_not_found, version_not_found};
-use super::store::{Document, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict};
+use super::store::{AiConfigDocument, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
-use domain::ai::mcp::{self, Summary, VersionTransition};
+use domain::ai::mcp::{self, McpServerSummary, VersionTransition};
 use domain::ai::resource::State;
 use domain::ai::{Object, string_field, version};
 use domain::config::batch::StepPrecondition;
@@ -50,7 +50,7 @@ pub enum McpReleaseMode {
     /// Adds or updates a draft, which clients do not see yet. The version number defaults to the next one.
     Draft {
         /// Whether the version must be the existing draft.
-        is_there: bool,
+        must_exist: bool,
     },
 }
 
@@ -79,7 +79,7 @@ impl McpServers {
             Ok((server, self.store.releases.execute(caller, release).await?))
         })
         .await?;
-        if caller.routing.is_immediate() {
+        if caller.release_options.is_immediate() {
             self.register_direct_endpoint(&new.namespace, &server, caller)
                 .await;
         }
@@ -102,7 +102,7 @@ impl McpServers {
         };
         let expected = known
             .as_ref()
-            .map_or(StepPrecondition::Nothing, IndexedMcpServer::write_precondition);
+            .map_or(StepPrecondition::Absent, IndexedMcpServer::write_precondition);
         let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
         if matches!(how, McpReleaseMode::Draft { .. }) && mcp::specification_version(&given).is_none() {
             given.insert(
@@ -162,7 +162,7 @@ impl McpServers {
             // This is a rename. It cannot be proposed, because approvers would be checked only against the
             // new name.
             known = self.index.find_by_id(namespace, id);
-            if known.is_some() && caller.routing.proposal.is_some() {
+            if known.is_some() && caller.release_options.proposal.is_some() {
                 return Err(Error::Invalid(
                     "a proposal cannot rename an MCP server: propose creating a new one and deleting the old one"
                         .to_owned(),
@@ -191,7 +191,7 @@ impl McpServers {
         for ((group, data_id), content) in mcp::version_config_keys(id, version).into_iter().zip(contents) {
             let (key, expected) = (
                 ConfigKey::new(namespace, group, &data_id),
-                StepPrecondition::Anything,
+                StepPrecondition::Any,
             );
             let Some(content) = content else {
                 // Remove the config in case an earlier release of the same version created it.
@@ -201,7 +201,7 @@ impl McpServers {
             let tags = mcp::MCP_CONFIG_TAG.to_owned();
             self.store.add_publish_step(
                 &mut release,
-                Document {
+                AiConfigDocument {
                     key,
                     content,
                     name,
@@ -222,11 +222,11 @@ impl McpServers {
     ) -> Result<()> {
         let allow = |service: &_, action| self.store.check_service_permission(caller, service, action);
         for reference in mcp::service_references(server) {
-            let service = referenced_service_key(&reference).map_err(|why| {
+            let service = referenced_service_key(&reference).map_err(|reason| {
                 let (group, name) = (&reference.group, &reference.service);
                 Error::Invalid(format!(
                     "the MCP server references {group}@@{name} for its endpoints, which is not a valid service name: \
-                     {why}"
+                     {reason}"
                 ))
             })?;
             // A client that only registers itself may not have read permission.
@@ -239,11 +239,11 @@ impl McpServers {
     /// Returns the ID for a new server.
     fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
         let is_used = |id: &str| self.index.find_by_id(namespace, id).is_some();
-        let made = mcp::derive_server_id(namespace.as_str(), name);
+        let created = mcp::derive_server_id(namespace.as_str(), name);
         match given {
             // A renamed server that previously had this name keeps its ID.
-            None if is_used(&made) => Ok(mcp::format_uuid(rand::random())),
-            None => Ok(made),
+            None if is_used(&created) => Ok(mcp::format_uuid(rand::random())),
+            None => Ok(created),
             Some(id) if !mcp::is_uuid(id) => {
                 Err(Error::Invalid("serverSpecification.id is not a UUID".to_owned()))
             }
@@ -263,7 +263,7 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         name: &str,
-        chosen: impl Fn(&Summary) -> Result<Vec<String>> + Sync,
+        chosen: impl Fn(&McpServerSummary) -> Result<Vec<String>> + Sync,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
         self.store.check_write_permission(caller, namespace, name)?;
@@ -281,7 +281,7 @@ impl McpServers {
                 for (group, data_id) in mcp::version_config_keys(known.id(), version).into_iter().rev() {
                     let key = ConfigKey::new(namespace, group, &data_id);
                     self.store
-                        .add_removal_step(&mut release, key, StepPrecondition::Anything, caller);
+                        .add_removal_step(&mut release, key, StepPrecondition::Any, caller);
                 }
             }
             let (key, expected) = (known.entry.key.clone(), known.write_precondition());
@@ -297,7 +297,7 @@ impl McpServers {
             Ok((versions, self.store.commit_deletion(release, caller).await?))
         })
         .await?;
-        if caller.routing.is_immediate() {
+        if caller.release_options.is_immediate() {
             self.delete_version_services(namespace, name, &versions, caller)
                 .await;
         }
@@ -312,7 +312,7 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         name: &str,
-        change: impl Fn(&mut Summary, &str) -> Result<T> + Sync,
+        change: impl Fn(&mut McpServerSummary, &str) -> Result<T> + Sync,
         caller: &Caller,
     ) -> Result<(T, ReleaseResult)> {
         self.store.check_write_permission(caller, namespace, name)?;
@@ -343,14 +343,14 @@ impl McpServers {
         version: Option<&str>,
         turn: VersionTransition,
         caller: &Caller,
-    ) -> Result<((String, Summary), ReleaseResult)> {
-        let change = |summary: &mut Summary, id: &str| {
+    ) -> Result<((String, McpServerSummary), ReleaseResult)> {
+        let change = |summary: &mut McpServerSummary, id: &str| {
             let version = version.or(summary.draft()).map(str::to_owned);
             let version = version.ok_or_else(|| version_not_found(name, "in draft state"))?;
             let from = summary
                 .state(&version)
                 .ok_or_else(|| version_not_found(name, &version))?;
-            let to = turn.state(from).ok_or_else(|| {
+            let to = turn.target_state(from).ok_or_else(|| {
                 let from = from.as_str();
                 Error::Invalid(format!(
                     "version {version} of MCP server {name} is {from}; the operation is not allowed in this state"
@@ -380,8 +380,8 @@ impl McpServers {
     }
 }
 
-fn summary_document(key: ConfigKey, summary: &Summary, expected: StepPrecondition) -> Document<'_> {
-    Document {
+fn summary_document(key: ConfigKey, summary: &McpServerSummary, expected: StepPrecondition) -> AiConfigDocument<'_> {
+    AiConfigDocument {
         key,
         content: summary.to_config_content(),
         name: summary.name(),
@@ -392,7 +392,7 @@ fn summary_document(key: ConfigKey, summary: &Summary, expected: StepPreconditio
 
 /// Checks that the release is allowed for the existing server. There is at most one draft at a time.
 fn check_release_mode(
-    known: Option<&Summary>,
+    known: Option<&McpServerSummary>,
     how: McpReleaseMode,
     namespace: &NamespaceId,
     name: &str,
@@ -401,7 +401,7 @@ fn check_release_mode(
     let Some(summary) = known else {
         let needs_one = matches!(
             how,
-            McpReleaseMode::Change { .. } | McpReleaseMode::Draft { is_there: true }
+            McpReleaseMode::Change { .. } | McpReleaseMode::Draft { must_exist: true }
         );
         return if needs_one {
             Err(server_not_found(namespace, name))
@@ -410,8 +410,8 @@ fn check_release_mode(
         };
     };
     match (how, summary.draft()) {
-        (McpReleaseMode::Draft { is_there: true }, draft) if draft == Some(version) => Ok(()),
-        (McpReleaseMode::Draft { is_there: true }, _) => {
+        (McpReleaseMode::Draft { must_exist: true }, draft) if draft == Some(version) => Ok(()),
+        (McpReleaseMode::Draft { must_exist: true }, _) => {
             Err(version_not_found(name, &format!("{version} in draft state")))
         }
         (McpReleaseMode::Draft { .. }, Some(draft)) => Err(ai_rejection_error(

@@ -60,7 +60,7 @@ impl McpServers {
             for direct in missing {
                 done = done.and(self.create_direct_service(direct, &caller).await);
             }
-            seen = failures.check(done).map(|()| changes);
+            seen = failures.record_result(done).map(|()| changes);
         }
     }
 
@@ -110,7 +110,7 @@ impl McpServers {
         let (name, version) = (string_field(server, "name"), mcp::specification_version(server));
         let service =
             auto_created_service_key(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
-        if self.store.registry.kind(&service) == Some(Kind::Ephemeral) {
+        if self.store.registry.service_kind(&service) == Some(Kind::Ephemeral) {
             return Err(Error::Invalid(format!(
                 "service {service} has ephemeral instances; to use a direct endpoint, release a new version"
             )));
@@ -167,7 +167,7 @@ impl McpServers {
         let registry = &self.store.registry;
         let mut set = registry
             .describe(&service)
-            .map(|found| found.set)
+            .map(|found| found.settings)
             .unwrap_or_else(|| ServiceMetadata {
                 ephemeral: false,
                 metadata: [(mcp::GENERATED_SERVICE_METADATA_KEY, "true")]

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use super::store::{Store, retry_on_conflict};
+use super::store::{AiStore, retry_on_conflict};
 use crate::service::base::caller::Caller;
 use crate::service::base::outcome::table_read_error;
 use crate::service::release::{Release, ReleaseResult};
@@ -138,14 +138,14 @@ impl AiResourceIndex {
 }
 
 /// The error for a rejected change.
-pub(super) fn rejection_error(refusal: AiResourceError) -> Error {
-    match refusal {
-        refusal if refusal.is_not_found() => Error::NotFound(refusal.to_string()),
-        refusal if refusal.is_conflict() => Error::Ai {
+pub(super) fn rejection_error(rejection: AiResourceError) -> Error {
+    match rejection {
+        rejection if rejection.is_not_found() => Error::NotFound(rejection.to_string()),
+        rejection if rejection.is_conflict() => Error::Ai {
             refusal: engine::error::AiRejection::Exists,
-            text: refusal.to_string(),
+            text: rejection.to_string(),
         },
-        refusal => Error::Invalid(refusal.to_string()),
+        rejection => Error::Invalid(rejection.to_string()),
     }
 }
 
@@ -179,7 +179,7 @@ const CONCURRENT_UPLOADS_MAX: usize = 2;
 /// The prompts and skills of the AI registry.
 #[derive(Debug)]
 pub struct AiResources {
-    pub(super) store: Store,
+    pub(super) store: AiStore,
     pub(super) applied: Arc<AiResourceIndex>,
     /// Permits for unpacking uploads.
     pub(super) uploads: Semaphore,
@@ -188,7 +188,7 @@ pub struct AiResources {
 }
 
 impl AiResources {
-    pub(super) fn new(store: Store, applied: Arc<AiResourceIndex>) -> AiResources {
+    pub(super) fn new(store: AiStore, applied: Arc<AiResourceIndex>) -> AiResources {
         AiResources {
             store,
             applied,

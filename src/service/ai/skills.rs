@@ -89,7 +89,7 @@ impl VersionContent {
     /// The content as it is stored.
     async fn content(&self, message: &str, caller: &Caller) -> Result<Content> {
         let bytes = match self {
-            VersionContent::Prompt(prompt) => prompt.write().map_err(invalid_prompt_error)?,
+            VersionContent::Prompt(prompt) => prompt.to_json().map_err(invalid_prompt_error)?,
             VersionContent::Skill(skill) => {
                 let skill = Arc::clone(skill);
                 run_blocking(move || skill.pack())
@@ -183,7 +183,7 @@ impl AiResources {
                     .map_err(rejection_error)?;
             }
             body.update_description(&mut after, &version);
-            let made = after
+            let created = after
                 .version(&version)
                 .cloned()
                 .ok_or(rejection_error(AiResourceError::NoDraft))?;
@@ -197,7 +197,7 @@ impl AiResources {
                     .warnings
                     .push(format!("{invalid}; using version {version} instead"));
             }
-            Ok(((made, true), released))
+            Ok(((created, true), released))
         })
         .await
     }
@@ -261,7 +261,7 @@ impl AiResources {
             .check_write_permission(caller, &key.namespace, &key.name)?;
         let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
         let read = move || match key.kind {
-            Kind::Prompt => resources.prompt(&key, &version).map(VersionContent::Prompt),
+            Kind::Prompt => resources.read_prompt(&key, &version).map(VersionContent::Prompt),
             Kind::Skill => {
                 // The new skill content gets its own version number instead of that of the base version.
                 let files = resources.skill_files(&key, &version)?;
@@ -345,8 +345,8 @@ impl AiResources {
     ///
     /// # Errors
     /// The version does not exist, or reading from storage fails.
-    pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
-        Prompt::read(&self.content(key, version)?).map_err(invalid_prompt_error)
+    pub fn read_prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
+        Prompt::from_json(&self.content(key, version)?).map_err(invalid_prompt_error)
     }
 
     /// A version of a prompt as clients get it. Must be called from a blocking thread.
@@ -354,7 +354,7 @@ impl AiResources {
     /// # Errors
     /// Reading from storage fails.
     pub fn prompt_json(&self, key: &Key, stored: &StoredVersion) -> Result<Value> {
-        let prompt = self.prompt(key, &stored.version)?;
+        let prompt = self.read_prompt(key, &stored.version)?;
         Ok(serde_json::json!({
             "promptKey": key.name,
             "version": stored.version,

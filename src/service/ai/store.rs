@@ -23,7 +23,7 @@ const CONFLICT_ATTEMPTS_MAX: usize = 5;
 
 /// The services on which the AI registry depends.
 #[derive(Clone, Debug)]
-pub struct Store {
+pub struct AiStore {
     /// Stores MCP servers and agents.
     pub configs: Arc<Configs>,
     /// Stores the addresses of MCP servers and agents as service instances.
@@ -37,7 +37,7 @@ pub struct Store {
 }
 
 /// A config of the AI registry.
-pub(super) struct Document<'a> {
+pub(super) struct AiConfigDocument<'a> {
     pub(super) key: ConfigKey,
     pub(super) content: String,
     /// Name of the server or agent.
@@ -46,7 +46,7 @@ pub(super) struct Document<'a> {
     pub(super) expected: StepPrecondition,
 }
 
-impl Store {
+impl AiStore {
     /// Checks read permission. Call this before any lookup, so that a private name is indistinguishable from a missing
     /// one.
     pub(super) fn check_read_permission(
@@ -59,7 +59,7 @@ impl Store {
             .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Read)
     }
 
-    /// Like [`Store::check_read_permission`], for write routes.
+    /// Like [`AiStore::check_read_permission`], for write routes.
     pub(super) fn check_write_permission(
         &self,
         caller: &Caller,
@@ -69,7 +69,7 @@ impl Store {
         self.releases.check_permission(
             caller,
             Resource::ai(namespace, Some(name)),
-            caller.routing.required_action(),
+            caller.release_options.required_action(),
         )
     }
 
@@ -99,7 +99,7 @@ impl Store {
     pub(super) fn add_publish_step(
         &self,
         release: &mut Release,
-        document: Document<'_>,
+        document: AiConfigDocument<'_>,
         caller: &Caller,
     ) -> Result<()> {
         let new = NewConfig {
@@ -134,7 +134,7 @@ impl Store {
     /// Commits a release that deletes versions. The deletions may not fit into one log entry, so the change of the
     /// summary config must be last.
     pub(super) async fn commit_deletion(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
-        if !caller.routing.is_immediate() {
+        if !caller.release_options.is_immediate() {
             return self.releases.execute(caller, release).await;
         }
         let mut released = ReleaseResult::default();
@@ -172,12 +172,12 @@ pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
 
 /// Validates a version that becomes part of Data IDs.
 pub(super) fn check_version(version: &str) -> Result<()> {
-    let most = domain::ai::version::LENGTH_MAX;
-    if version.len() <= most && validate::data_id(version).is_ok() {
+    let max = domain::ai::version::LENGTH_MAX;
+    if version.len() <= max && validate::data_id(version).is_ok() {
         return Ok(());
     }
     Err(Error::Invalid(format!(
-        "invalid version {version:?}: it must be 1 to {most} characters long and contain only letters, digits and - \
+        "invalid version {version:?}: it must be 1 to {max} characters long and contain only letters, digits and - \
          _ . :"
     )))
 }

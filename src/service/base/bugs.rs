@@ -138,7 +138,7 @@ pub(in crate::service) fn ignores_heartbeats() -> bool {
 
 /// Fault injection: whether the instances of a closed connection stay registered ([`Bug::DeadStay`]).
 #[inline]
-pub(in crate::service) fn keeps_instances() -> bool {
+pub(in crate::service) fn keeps_dead_instances() -> bool {
     is_enabled(Bug::DeadStay)
 }
 

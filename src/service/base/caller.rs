@@ -20,7 +20,7 @@ const EMERGENCY_BYTES_MAX: usize = 1_024;
 #[derive(Clone, Debug, Default)]
 pub struct Caller {
     /// The authenticated identity.
-    pub who: Identity,
+    pub identity: Identity,
     /// Address of the connection, or the one that a trusted proxy reports; `None` for the server itself.
     pub address: Option<IpAddr>,
     /// Client address for the config history, as reported by the client or by any proxy.
@@ -28,11 +28,11 @@ pub struct Caller {
     /// The API area of the request, which determines whether permissions are checked.
     pub area: ApiArea,
     /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
-    pub asked: Option<Arc<RequestInfo>>,
+    pub request_info: Option<Arc<RequestInfo>>,
     /// How the caller's changes are released.
-    pub routing: ReleaseOptions,
+    pub release_options: ReleaseOptions,
     /// Time that the request spent queued. It counts against the timeout of its writes.
-    pub waited: Duration,
+    pub queue_time: Duration,
     /// The access data that authorized a write request; `None` for reads and for API areas that never require
     /// a login.
     pub authorization: Option<Authorization>,
@@ -43,15 +43,15 @@ impl Caller {
     /// namespaces.
     pub fn registry_sync() -> Caller {
         Caller {
-            who: Identity::Follower,
+            identity: Identity::RegistrySync,
             ..Caller::default()
         }
     }
 
     /// A caller whose change needs no permission, such as the first login of an external account.
-    pub(in crate::service) fn without_permission_check(who: Identity, address: IpAddr) -> Caller {
+    pub(in crate::service) fn without_permission_check(identity: Identity, address: IpAddr) -> Caller {
         Caller {
-            who,
+            identity,
             address: Some(address),
             ..Caller::default()
         }
@@ -59,12 +59,12 @@ impl Caller {
 
     /// Name for histories and the audit log; empty without a login.
     pub fn user(&self) -> &str {
-        self.who.name()
+        self.identity.name()
     }
 
     /// Returns the author information that is stored in the Raft log for this caller.
     pub(in crate::service) fn author(&self) -> Author {
-        let emergency = self.routing.emergency.trim();
+        let emergency = self.release_options.emergency.trim();
         let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_BYTES_MAX));
         Author {
             now_ms: clock::wall_ms(),
@@ -73,9 +73,9 @@ impl Caller {
                 .address
                 .map(|address| address.to_string())
                 .unwrap_or_default(),
-            standing: match self.who {
+            author_type: match self.identity {
                 Identity::User(_) => AuthorType::Person,
-                Identity::Follower => AuthorType::Follower,
+                Identity::RegistrySync => AuthorType::SyncWorker,
                 _ => AuthorType::Program,
             },
             emergency: emergency.unwrap_or_default().to_owned(),
@@ -115,31 +115,31 @@ pub struct RequestInfo {
 pub enum Identity {
     /// The client has sent no credentials.
     #[default]
-    Nobody,
+    Anonymous,
     /// A user.
     User(Arc<str>),
     /// A script or tool with an API token, by the name of the token.
     Token(Arc<str>),
     /// A program with a token of the identity provider.
-    Program(OidcClient),
+    OidcClient(OidcClient),
     /// Automation that presents the server identity from the settings. It has administrator permissions.
     Server,
     /// A local user with write access to the data directory of this node.
-    Machine,
+    LocalCli,
     /// The server itself while it syncs from a remote registry.
-    Follower,
+    RegistrySync,
 }
 
 impl Identity {
     /// Name for histories and the audit log; empty without a login.
     pub fn name(&self) -> &str {
         match self {
-            Identity::Nobody => "",
+            Identity::Anonymous => "",
             Identity::User(name) | Identity::Token(name) => name,
-            Identity::Program(program) => &program.name,
+            Identity::OidcClient(program) => &program.name,
             Identity::Server => "server identity",
-            Identity::Machine => "command line",
-            Identity::Follower => "rnacos",
+            Identity::LocalCli => "command line",
+            Identity::RegistrySync => "rnacos",
         }
     }
 
@@ -151,11 +151,11 @@ impl Identity {
                 let token = directory.token_by_user_name(name);
                 (None, token.map(|token| &*token.role))
             }
-            Identity::Server | Identity::Machine | Identity::Follower => (None, Some(ADMINISTRATOR_ROLE)),
-            Identity::Nobody | Identity::Program(_) => (None, None),
+            Identity::Server | Identity::LocalCli | Identity::RegistrySync => (None, Some(ADMINISTRATOR_ROLE)),
+            Identity::Anonymous | Identity::OidcClient(_) => (None, None),
         };
         let of_program: &[Arc<str>] = match self {
-            Identity::Program(program) => &program.roles,
+            Identity::OidcClient(program) => &program.roles,
             _ => &[],
         };
         let of_user = user.into_iter().flat_map(|user| directory.user_roles(user));
@@ -172,7 +172,7 @@ pub struct OidcClient {
     pub(in crate::service) account: Option<Arc<Account>>,
     pub(in crate::service) roles: Arc<[Arc<str>]>,
     /// Expiry of the token, as Unix time in seconds.
-    pub(in crate::service) ends_s: u64,
+    pub(in crate::service) expires_s: u64,
 }
 
 impl OidcClient {

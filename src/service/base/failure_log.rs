@@ -21,7 +21,7 @@ impl FailureLog {
     }
 
     /// Records the result of an attempt and returns its value; `None` if it failed.
-    pub fn check<T>(&self, attempt: Result<T, impl Display>) -> Option<T> {
+    pub fn record_result<T>(&self, attempt: Result<T, impl Display>) -> Option<T> {
         match (&attempt, self.is_failing.swap(attempt.is_err(), Relaxed)) {
             (Err(error), false) => tracing::warn!(%error, "{} failed; retrying", self.step),
             (Ok(_), true) => tracing::info!("{} succeeded after earlier failures", self.step),
@@ -31,7 +31,7 @@ impl FailureLog {
     }
 
     /// Runs an attempt on the blocking thread pool, and checks its result.
-    pub async fn check_blocking<T, E>(
+    pub async fn run_blocking<T, E>(
         &self,
         attempt: impl FnOnce() -> Result<T, E> + Send + 'static,
     ) -> Option<T>
@@ -40,8 +40,8 @@ impl FailureLog {
         E: Display + Send + 'static,
     {
         match tokio::task::spawn_blocking(attempt).await {
-            Ok(attempt) => self.check(attempt),
-            Err(panic) => self.check(Err(panic)),
+            Ok(attempt) => self.record_result(attempt),
+            Err(panic) => self.record_result(Err(panic)),
         }
     }
 }
@@ -61,7 +61,7 @@ mod tests {
         let log = FailureLog::new("reading");
         let attempts = [Ok(1), Err("broken"), Err("broken"), Ok(2), Ok(3), Err("full")];
         let values =
-            tracing::subscriber::with_default(subscriber, || attempts.map(|attempt| log.check(attempt)));
+            tracing::subscriber::with_default(subscriber, || attempts.map(|attempt| log.record_result(attempt)));
         assert_eq!(values, [Some(1), None, None, Some(2), Some(3), None]);
         let logged = std::fs::read_to_string(file.path()).expect("text");
         let lines: Vec<_> = logged.lines().collect();

@@ -27,7 +27,7 @@ const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
 #[derive(Debug, Default)]
 pub(crate) struct ReadIndexBatcher {
     /// Number of ReadIndex rounds that have started.
-    begun: AtomicU64,
+    rounds_started: AtomicU64,
     rounds: watch::Sender<ReadIndexRounds>,
 }
 
@@ -42,7 +42,7 @@ struct ReadIndexRounds {
 
 impl ReadIndexRounds {
     /// True if the leader is responding. Waiting callers will then be served soon, however busy this machine is.
-    fn are_succeeding(&self) -> bool {
+    fn is_leader_responding(&self) -> bool {
         self.done > 0 && self.failed.is_none()
     }
 }
@@ -57,9 +57,9 @@ pub struct ReadPoint {
 
 impl ReadIndexBatcher {
     /// Returns the current read point. Call this before doing any other work for a request.
-    pub(crate) fn now(&self) -> ReadPoint {
+    pub(crate) fn read_point(&self) -> ReadPoint {
         ReadPoint {
-            round: self.begun.load(SeqCst) + 1,
+            round: self.rounds_started.load(SeqCst) + 1,
         }
     }
 
@@ -90,7 +90,7 @@ impl ReadIndexBatcher {
             if now.done >= moment.round {
                 return Ok(());
             }
-            let (is_late, succeed) = (clock::now() >= deadline, now.are_succeeding());
+            let (is_late, succeed) = (clock::now() >= deadline, now.is_leader_responding());
             if is_late && !succeed {
                 return Err(now.failed.unwrap_or(ReadError::NoLeader));
             }
@@ -129,8 +129,8 @@ impl ReadIndexBatcher {
             false
         });
         is_mine.then(|| RoundGuard {
-            freshness: self,
-            number: self.begun.fetch_add(1, SeqCst) + 1,
+            batcher: self,
+            number: self.rounds_started.fetch_add(1, SeqCst) + 1,
             outcome: None,
         })
     }
@@ -138,7 +138,7 @@ impl ReadIndexBatcher {
 
 /// Guard for a running round. Dropping it wakes all waiting callers.
 struct RoundGuard<'a> {
-    freshness: &'a ReadIndexBatcher,
+    batcher: &'a ReadIndexBatcher,
     number: u64,
     /// `None` if the caller that ran the round was dropped.
     outcome: Option<Result<(), ReadError>>,
@@ -154,7 +154,7 @@ impl RoundGuard<'_> {
 
 impl Drop for RoundGuard<'_> {
     fn drop(&mut self) {
-        self.freshness.rounds.send_modify(|rounds| {
+        self.batcher.rounds.send_modify(|rounds| {
             assert!(
                 rounds.is_running && rounds.done < self.number,
                 "only one round runs at a time"
@@ -191,13 +191,13 @@ mod tests {
             tokio::task::yield_now().await;
             Ok(())
         };
-        let early = freshness.now();
+        let early = freshness.read_point();
         let all = (0..3).map(|_| freshness.wait_for_read_index(early, near_deadline(), round));
         let [a, b, c]: [_; 3] = all.collect::<Vec<_>>().try_into().ok().unwrap();
         let late = async {
             // The round of the other three callers has started by now, so it is not sufficient for this caller.
             freshness
-                .wait_for_read_index(freshness.now(), near_deadline(), round)
+                .wait_for_read_index(freshness.read_point(), near_deadline(), round)
                 .await
         };
         let (a, b, c, d) = tokio::join!(a, b, c, late);
@@ -215,7 +215,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn failed_or_dropped_round_does_not_count() {
         let freshness = ReadIndexBatcher::default();
-        let moment = freshness.now();
+        let moment = freshness.read_point();
         let failed =
             freshness.wait_for_read_index(moment, near_deadline(), |_| ready(Err(ReadError::Overloaded)));
         assert_eq!(failed.await, Err(ReadError::Overloaded));
@@ -237,7 +237,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn waiter_times_out_at_its_own_deadline() {
         let freshness = ReadIndexBatcher::default();
-        let moment = freshness.now();
+        let moment = freshness.read_point();
         let stuck = freshness.wait_for_read_index(moment, near_deadline(), |_| pending());
         let waits = freshness.wait_for_read_index(moment, near_deadline(), |_| ready(Ok(())));
         tokio::select! {
@@ -258,14 +258,14 @@ mod tests {
                 timeout_at(ends, done).await.map_err(|_late| ReadError::NoLeader)
             }
         };
-        let first = freshness.wait_for_read_index(freshness.now(), clock::now() + 3 * short_timeout(), slow);
+        let first = freshness.wait_for_read_index(freshness.read_point(), clock::now() + 3 * short_timeout(), slow);
         assert_eq!(first.await, Ok(()));
         let all = (0..1_000).map(|number| {
             let (freshness, slow) = (&freshness, &slow);
             async move {
                 tokio::time::sleep(Duration::from_millis(number)).await;
                 freshness
-                    .wait_for_read_index(freshness.now(), near_deadline(), slow)
+                    .wait_for_read_index(freshness.read_point(), near_deadline(), slow)
                     .await
             }
         });

@@ -61,7 +61,7 @@ impl ReplicatedLog {
         let author = Author {
             release: Some(id.unwrap_or_default()),
             reason: match command {
-                Command::Resource(_) => caller.routing.reason.clone(),
+                Command::Resource(_) => caller.release_options.reason.clone(),
                 _ => String::new(),
             },
             ..caller.author()
@@ -85,7 +85,7 @@ impl ReplicatedLog {
     ) -> Result<Outcome> {
         // Subtract the queueing time from the timeout. Otherwise an SDK would retry a delayed write that is still in
         // progress.
-        let left = self.write_timeout.saturating_sub(caller.waited);
+        let left = self.write_timeout.saturating_sub(caller.queue_time);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
         loop {
             self.readiness.check_not_lagging()?;
@@ -113,19 +113,19 @@ impl ReplicatedLog {
             return Ok(None);
         }
         let directory = self.state.access_directory();
-        authorization.recheck_write(&caller.who, command, &directory)?;
+        authorization.recheck_write(&caller.identity, command, &directory)?;
         Ok(Some(directory.revision()))
     }
 
     /// The author, if the audit log or an approval rule needs one. The server's own actions are not audited.
     fn audit_author(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
-        let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
+        let is_copy = caller.identity == Identity::RegistrySync && matches!(command, Command::Resource(_));
         let is_audited = (caller.address.is_some() || is_copy)
             && Feature::AuditLog.is_enabled_at_level(level)
             && command.is_administrative_change();
         let is_proposal = matches!(command, Command::Proposal(_));
-        let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
+        let is_guarded = self.state.has_approval_rules() && command.may_require_approval();
         if !(is_audited || is_proposal || is_guarded) {
             return None;
         }
@@ -134,7 +134,7 @@ impl ReplicatedLog {
         }
         // Clear the author type and the emergency reason, which older nodes do not support.
         Some(Author {
-            standing: AuthorType::Program,
+            author_type: AuthorType::Program,
             emergency: String::new(),
             ..caller.author()
         })
@@ -165,7 +165,7 @@ impl ReplicatedLog {
             .sync_task()
             .filter(|task| task.is_remote_owned(namespace));
         match owner {
-            Some(task) if caller.who != Identity::Follower => Err(Error::Invalid(format!(
+            Some(task) if caller.identity != Identity::RegistrySync => Err(Error::Invalid(format!(
                 "namespace {namespace} is a read-only copy: change it at {}",
                 task.address()
             ))),
@@ -183,7 +183,7 @@ impl ReplicatedLog {
         self.check_command_locally_owned(caller, command)?;
         let author = caller.author();
         self.consensus.check(Some(&author), command)?;
-        let is_emergency = author.standing == AuthorType::Person
+        let is_emergency = author.author_type == AuthorType::Person
             && !author.emergency.is_empty()
             && self
                 .state

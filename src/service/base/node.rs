@@ -27,11 +27,11 @@ pub struct ThisNode {
     /// `https` if the HTTP port rejects plaintext, otherwise `http`.
     scheme: &'static str,
     /// Fingerprint of the settings for looking up external accounts and mapping their roles.
-    company: u64,
+    external_auth_fingerprint: u64,
     /// Highest feature level that this version supports.
     pub(in crate::service) feature_level: u32,
     /// The data directory.
-    folder: PathBuf,
+    data_dir: PathBuf,
     /// Metrics of the log writer, which include the free space on the disk.
     pub(in crate::service) writer: Arc<WriterMetrics>,
     pub(in crate::service) started: Instant,
@@ -90,9 +90,9 @@ impl ThisNode {
             } else {
                 "http"
             },
-            company: settings.access.company.fingerprint(),
+            external_auth_fingerprint: settings.access.company.fingerprint(),
             feature_level,
-            folder: settings.storage.dir.clone(),
+            data_dir: settings.storage.dir.clone(),
             writer,
             started: clock::now(),
             connections_max: settings.network.connections_max,
@@ -110,13 +110,13 @@ impl ThisNode {
     }
 
     /// First characters of the cluster ID; empty while the ID is not known.
-    pub fn cluster_name(&self) -> &str {
+    pub fn short_cluster_id(&self) -> &str {
         self.cluster.id.get(..8).unwrap_or_default()
     }
 
     /// Fingerprint of the settings for looking up external accounts and mapping their roles.
     pub(in crate::service) fn external_auth_fingerprint(&self) -> u64 {
-        self.company
+        self.external_auth_fingerprint
     }
 
     /// ID of the cluster; empty while it is not known.
@@ -127,7 +127,7 @@ impl ThisNode {
     /// Name of the console's cookie. It contains the cluster, because browsers share cookies between the ports of a
     /// host.
     pub fn session_cookie_name(&self) -> String {
-        format!("rnacos-{}", self.cluster_name())
+        format!("rnacos-{}", self.short_cluster_id())
     }
 
     /// Returns the directory for a temporary file of the given size; `None` if there is not enough free space
@@ -135,12 +135,12 @@ impl ThisNode {
     pub fn temp_dir_with_free_space(&self, bytes: u64) -> Option<&Path> {
         let needed = 2 * bytes + FREE_BYTES_MIN;
         let free = self.writer.free_bytes.load(Ordering::Relaxed);
-        (free >= needed).then_some(&*self.folder)
+        (free >= needed).then_some(&*self.data_dir)
     }
 
     /// The data directory.
     pub fn data_dir(&self) -> &Path {
-        &self.folder
+        &self.data_dir
     }
 
     /// `host:port` of the HTTP port, as clients reach it.

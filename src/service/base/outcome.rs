@@ -8,7 +8,7 @@ pub(in crate::service) fn unexpected_outcome_error(outcome: Outcome) -> Error {
     match outcome {
         Outcome::Unknown => Error::from(engine::consensus::ProposeError::Unknown),
         Outcome::ApprovalMissing => Error::NeedsApproval,
-        Outcome::Refused(refused) => Error::Internal(refused.to_string()),
+        Outcome::Refused(rejected) => Error::Internal(rejected.to_string()),
         other => Error::Internal(format!("unexpected outcome {other:?}")),
     }
 }

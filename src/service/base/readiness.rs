@@ -58,7 +58,7 @@ pub struct Readiness {
     /// Wakes long polls when this node begins to lag.
     lagging: Notify,
     /// Wakes waiting requests when the stage changes.
-    risen: Notify,
+    stage_changed: Notify,
 }
 
 impl Readiness {
@@ -68,7 +68,7 @@ impl Readiness {
 
     fn advance_stage(&self, stage: u8) {
         self.stage.fetch_max(stage, Ordering::AcqRel);
-        self.risen.notify_waiters();
+        self.stage_changed.notify_waiters();
     }
 
     /// True while clients may not connect yet.
@@ -167,7 +167,7 @@ impl Readiness {
     pub async fn wait_until_log_readable(&self) -> Result<()> {
         let risen = async {
             loop {
-                let mut risen = std::pin::pin!(self.risen.notified());
+                let mut risen = std::pin::pin!(self.stage_changed.notified());
                 // Registers for notifications before the check, so that no change in between is missed.
                 risen.as_mut().enable();
                 if self.check_log_readable().is_ok() {
@@ -222,11 +222,11 @@ impl Readiness {
                 Some(_) => moved + NO_PROGRESS_TIMEOUT,
             };
             if clock::now() >= until && self.stage() == STAGE_NAMING_ONLY {
-                let why = match leader {
+                let reason = match leader {
                     None => "no leader found",
                     Some(_) => "no updates received from the leader",
                 };
-                tracing::warn!("{why}; serving clients the data that this node knows to be committed");
+                tracing::warn!("{reason}; serving clients the data that this node knows to be committed");
                 // An error means that the node is stopping, in which case no requests are served.
                 let _stopping = consensus
                     .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)

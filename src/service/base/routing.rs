@@ -18,7 +18,7 @@ pub struct ReleaseOptions {
     /// If true, nothing is changed, and the result says what would happen.
     pub is_dry_run: bool,
     /// Set if the caller needs the ID of its release, or if the release spans several log entries.
-    pub series: Option<MultiPartRelease>,
+    pub multi_part: Option<MultiPartRelease>,
 }
 
 impl ReleaseOptions {

@@ -21,7 +21,7 @@ pub struct SharedDependencies {
     /// Names and addresses of this node.
     pub node: Arc<ThisNode>,
     /// Sends queries to the other nodes.
-    pub others: PeerQuerier,
+    pub peers: PeerQuerier,
     /// Request counters.
     pub metrics: Arc<Metrics>,
     /// Whether replicated data may be served.

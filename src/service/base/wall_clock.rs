@@ -94,7 +94,7 @@ impl WallClock {
 
     /// The current result of the clock comparison.
     pub fn status(&self) -> ClockStatus {
-        self.check().verdict
+        self.check().status
     }
 
     /// Unix time in milliseconds, unless the clock is wrong or must be compared again first.
@@ -126,7 +126,7 @@ impl WallClock {
         if seeded::is_enabled(Bug::ClockTrusted) {
             let (verdict, trusted_ms) = (ClockStatus::Confirmed, Some(now.wall_ms));
             return ClockCheck {
-                verdict,
+                status: verdict,
                 trusted_ms,
                 since_jump: None,
                 since_start: Duration::MAX,
@@ -143,7 +143,7 @@ impl WallClock {
 /// The result of checking one reading of the local clock.
 #[derive(Debug)]
 struct ClockCheck {
-    verdict: ClockStatus,
+    status: ClockStatus,
     trusted_ms: Option<i64>,
     since_jump: Option<Duration>,
     since_start: Duration,
@@ -152,7 +152,7 @@ struct ClockCheck {
 /// The clock readings collected so far. Performs no I/O.
 #[derive(Debug)]
 struct ClockHistory {
-    here: NodeId,
+    local_id: NodeId,
     started: Instant,
     last: ClockReading,
     jumped: Option<Instant>,
@@ -163,9 +163,9 @@ struct ClockHistory {
 }
 
 impl ClockHistory {
-    fn new(here: NodeId, first: ClockReading) -> ClockHistory {
+    fn new(local_id: NodeId, first: ClockReading) -> ClockHistory {
         ClockHistory {
-            here,
+            local_id,
             started: first.at,
             last: first,
             jumped: None,
@@ -183,15 +183,15 @@ impl ClockHistory {
         }
         self.members
             .retain(|_, reading| now.at < reading.at + READING_AGE_MAX);
-        let verdict = self.compare_with_voters(now, voters);
-        let is_undecided = matches!(verdict, ClockStatus::Unconfirmed | ClockStatus::Disputed);
+        let status = self.compare_with_voters(now, voters);
+        let is_undecided = matches!(status, ClockStatus::Unconfirmed | ClockStatus::Disputed);
         self.undecided = is_undecided.then(|| self.undecided.unwrap_or(now.at));
         let has_waited = self
             .undecided
             .is_some_and(|since| now.at - since >= MAJORITY_TIMEOUT);
         ClockCheck {
-            trusted_ms: (verdict == ClockStatus::Confirmed || has_waited).then_some(now.wall_ms),
-            verdict,
+            trusted_ms: (status == ClockStatus::Confirmed || has_waited).then_some(now.wall_ms),
+            status,
             since_jump: self.jumped.map(|jumped| now.at - jumped),
             since_start: now.at - self.started,
         }
@@ -203,7 +203,7 @@ impl ClockHistory {
             .iter()
             .map(|(id, reading)| (*id, reading.extrapolate_ms(now.at)));
         let (agreeing, others): (Vec<_>, Vec<_>) = times.partition(|(_, ms)| clocks_agree(*ms, now.wall_ms));
-        if voters.has_quorum(|id| id == self.here || agreeing.iter().any(|(member, _)| *member == id)) {
+        if voters.has_quorum(|id| id == self.local_id || agreeing.iter().any(|(member, _)| *member == id)) {
             return ClockStatus::Confirmed;
         }
         for (_, reference_ms) in &others {
@@ -284,7 +284,7 @@ mod tests {
             let mut node = Node::with_voters(3);
             assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
             let check = node.run_round(error_ms, &[]);
-            assert_eq!(check.verdict, ClockStatus::Wrong(vec![NodeId(2), NodeId(3)]));
+            assert_eq!(check.status, ClockStatus::Wrong(vec![NodeId(2), NodeId(3)]));
             assert_eq!(check.trusted_ms, None);
             assert!((0..100).all(|_| node.run_round(error_ms, &[0, 0]).trusted_ms.is_none()));
             assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
@@ -294,8 +294,8 @@ mod tests {
     #[test]
     fn one_wrong_follower_and_small_differences_do_not_matter() {
         let mut node = Node::with_voters(3);
-        assert_eq!(node.run_round(0, &[YEAR_MS, 0]).verdict, ClockStatus::Confirmed);
-        assert_eq!(node.run_round(50_000, &[0, 0]).verdict, ClockStatus::Confirmed);
+        assert_eq!(node.run_round(0, &[YEAR_MS, 0]).status, ClockStatus::Confirmed);
+        assert_eq!(node.run_round(50_000, &[0, 0]).status, ClockStatus::Confirmed);
     }
 
     #[test]
@@ -309,7 +309,7 @@ mod tests {
             assert!((0..5).all(|_| node.run_round(0, errors_ms).trusted_ms.is_none()));
             let check = node.run_round(0, errors_ms);
             assert_eq!(
-                (check.verdict, check.trusted_ms),
+                (check.status, check.trusted_ms),
                 (verdict, Some(node.now.wall_ms))
             );
         }

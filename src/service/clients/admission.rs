@@ -1,7 +1,7 @@
 //! Admission control: admits, delays or rejects requests as [`domain::overload`] decides. Both adapters call it before
 //! a handler runs.
 //!
-//! When there is no overload and no limit, the adapters only read [`Admission::is_needed`].
+//! When there is no overload and no limit, the adapters only read [`Admission::is_throttling_active`].
 //!
 //! Requests of one connection start in arrival order, so once one is delayed, later ones queue behind it. A delayed
 //! write holds its permit until it completes, because two concurrent writes may be stored in either order.
@@ -44,7 +44,7 @@ pub enum ExemptRequest {
     Probe,
     /// An instance heartbeat or deregistration, or a lock renewal or release. It waits for earlier writes on its
     /// connection, which it might undo.
-    Upkeep,
+    Lifecycle,
 }
 
 /// A request that is awaiting admission.
@@ -53,36 +53,36 @@ pub struct PendingRequest<'a> {
     /// The client and kind of the request.
     pub request: Request<'a>,
     /// `None` for an ordinary request.
-    pub lifeline: Option<ExemptRequest>,
+    pub exemption: Option<ExemptRequest>,
     /// Size of the request body.
     pub bytes: usize,
     /// Handle to the counters of the client.
-    pub tally: ClientCounterKey,
+    pub counter_key: ClientCounterKey,
 }
 
 /// The admission state of one connection.
 #[derive(Debug)]
 pub struct ConnectionSlot {
     /// Counts the connection toward the total of its address.
-    pub held: CountedConnection,
+    pub counted: CountedConnection,
     /// The current second, and the numbers of probes and of other exempt requests in that second.
-    lifelines: Mutex<(u64, [u32; 2])>,
+    exempt_counts: Mutex<(u64, [u32; 2])>,
     /// Number of requests that are queued or hold the permit, and of writes among them.
     queued: AtomicUsize,
     queued_writes: AtomicUsize,
     /// Lock that is granted to the queued requests in FIFO order.
-    turn: tokio::sync::Mutex<()>,
+    fifo_lock: tokio::sync::Mutex<()>,
 }
 
 /// Permit to start a request. Requests that are queued behind it wait until it is dropped.
 #[derive(Debug, Default)]
 pub struct AdmissionPermit<'a> {
     /// Time for which the request has waited.
-    pub waited: Duration,
+    pub queue_time: Duration,
     /// True if the permit must be held until the request completes. Otherwise it is dropped once the request has
     /// started.
-    pub lasts: bool,
-    _kept: Option<(tokio::sync::MutexGuard<'a, ()>, QueuedRequestGuard<'a>)>,
+    pub is_held_until_done: bool,
+    _guards: Option<(tokio::sync::MutexGuard<'a, ()>, QueuedRequestGuard<'a>)>,
 }
 
 /// Numbers of delayed and rejected requests, in the order of [`THROTTLE_REASONS`].
@@ -99,27 +99,27 @@ const OBSERVE_ONLY_REASON_INDEX: usize = 3;
 /// Admission control for this node.
 #[derive(Debug)]
 pub struct Admission {
-    gate: Mutex<AdmissionController>,
+    controller: Mutex<AdmissionController>,
     /// Cached values from the admission controller that can be read without its lock.
     is_needed: AtomicBool,
     has_pressure: AtomicBool,
     started: Instant,
     waiting_bytes: AtomicUsize,
     addresses: Arc<ConnectionsByAddress>,
-    busiest: Arc<ClientRequestStats>,
+    request_stats: Arc<ClientRequestStats>,
     counts: Arc<ThrottleCounts>,
 }
 
 impl Admission {
-    pub(super) fn new(busiest: Arc<ClientRequestStats>, counts: Arc<ThrottleCounts>) -> Admission {
+    pub(super) fn new(request_stats: Arc<ClientRequestStats>, counts: Arc<ThrottleCounts>) -> Admission {
         Admission {
-            gate: Mutex::default(),
+            controller: Mutex::default(),
             is_needed: AtomicBool::new(false),
             has_pressure: AtomicBool::new(false),
             started: clock::now(),
             waiting_bytes: AtomicUsize::new(0),
             addresses: Arc::default(),
-            busiest,
+            request_stats,
             counts,
         }
     }
@@ -127,16 +127,16 @@ impl Admission {
     /// Creates the admission state of a new connection.
     pub fn connection_slot(&self, address: std::net::IpAddr) -> ConnectionSlot {
         ConnectionSlot {
-            held: self.addresses.track(address),
-            lifelines: Mutex::default(),
+            counted: self.addresses.track(address),
+            exempt_counts: Mutex::default(),
             queued: AtomicUsize::new(0),
             queued_writes: AtomicUsize::new(0),
-            turn: tokio::sync::Mutex::new(()),
+            fifo_lock: tokio::sync::Mutex::new(()),
         }
     }
 
-    /// False if every request may start immediately, unless its connection [is busy](ConnectionSlot::is_busy).
-    pub fn is_needed(&self) -> bool {
+    /// False if every request may start immediately, unless its connection [is busy](ConnectionSlot::has_queued_requests).
+    pub fn is_throttling_active(&self) -> bool {
         self.is_needed.load(Relaxed)
     }
 
@@ -154,15 +154,15 @@ impl Admission {
         slot: &ConnectionSlot,
         tally: impl FnOnce() -> ClientCounterKey,
     ) -> Result<()> {
-        if !self.is_needed() {
+        if !self.is_throttling_active() {
             return Ok(());
         }
-        let (address, place) = (slot.held.address(), slot.held.rank());
+        let (address, place) = (slot.counted.address(), slot.counted.rank());
         let verdict = self.lock_controller().admit_connection(address, place);
-        if verdict != AdmissionDecision::Go {
+        if verdict != AdmissionDecision::Admit {
             self.record_decision(verdict, tally());
         }
-        let AdmissionDecision::Refuse(reason @ ThrottleReason::Limit(number)) = verdict else {
+        let AdmissionDecision::Reject(reason @ ThrottleReason::Limit(number)) = verdict else {
             return Ok(());
         };
         self.count_rejection(reason);
@@ -173,14 +173,14 @@ impl Admission {
 
     /// True if the request is treated as exempt, because its connection has not exceeded the quota for this second.
     pub fn try_exempt(&self, slot: &ConnectionSlot, exempt: ExemptRequest) -> bool {
-        let second = self.since_start(clock::now()).as_secs();
-        let mut counted = slot.lifelines.lock().unwrap_or_else(PoisonError::into_inner);
+        let second = self.elapsed(clock::now()).as_secs();
+        let mut counted = slot.exempt_counts.lock().unwrap_or_else(PoisonError::into_inner);
         if counted.0 != second {
             *counted = (second, [0; 2]);
         }
         let (count, max) = match (exempt, &mut counted.1) {
             (ExemptRequest::Probe, [probes, _]) => (probes, PROBES_MAX),
-            (ExemptRequest::Upkeep, [_, others]) => (others, EXEMPT_REQUESTS_MAX),
+            (ExemptRequest::Lifecycle, [_, others]) => (others, EXEMPT_REQUESTS_MAX),
         };
         *count = count.saturating_add(1);
         *count <= max
@@ -196,26 +196,26 @@ impl Admission {
         arrival: &PendingRequest<'_>,
     ) -> Result<AdmissionPermit<'a>> {
         let arrived = clock::now();
-        match arrival.lifeline {
+        match arrival.exemption {
             None => {}
-            Some(ExemptRequest::Upkeep) if slot.queued_writes.load(Acquire) > 0 => {
+            Some(ExemptRequest::Lifecycle) if slot.queued_writes.load(Acquire) > 0 => {
                 let queued = QueuedRequestGuard::new(self, slot, arrival);
-                let kept = unconstrained(slot.turn.lock()).await;
+                let kept = unconstrained(slot.fifo_lock.lock()).await;
                 return Ok(AdmissionPermit::after_wait(arrived, false, kept, queued));
             }
             Some(_) => return Ok(AdmissionPermit::default()),
         }
         let verdict = self
             .lock_controller()
-            .admit_request(&arrival.request, self.since_start(arrived));
-        self.record_decision(verdict, arrival.tally);
+            .admit_request(&arrival.request, self.elapsed(arrived));
+        self.record_decision(verdict, arrival.counter_key);
         let (wait, reason) = match verdict {
-            AdmissionDecision::Go | AdmissionDecision::Observed(_) if !slot.is_busy() => {
+            AdmissionDecision::Admit | AdmissionDecision::Observed(_) if !slot.has_queued_requests() => {
                 return Ok(AdmissionPermit::default());
             }
-            AdmissionDecision::Go | AdmissionDecision::Observed(_) => (Some(Duration::ZERO), None),
+            AdmissionDecision::Admit | AdmissionDecision::Observed(_) => (Some(Duration::ZERO), None),
             AdmissionDecision::Wait(wait, reason) => (Some(wait), Some(reason)),
-            AdmissionDecision::Refuse(reason) => (None, Some(reason)),
+            AdmissionDecision::Reject(reason) => (None, Some(reason)),
         };
         let turn = self.wait_for_permit(slot, arrival, arrived, wait).await;
         turn.ok_or_else(|| self.rejection_error(reason))
@@ -239,14 +239,14 @@ impl Admission {
         };
         // IMPORTANT: tokio may make a busy task yield before it has joined the lock's queue, and a later request would
         // overtake it.
-        let kept = timeout_at(arrived + WAIT_MAX, unconstrained(slot.turn.lock()));
+        let kept = timeout_at(arrived + WAIT_MAX, unconstrained(slot.fifo_lock.lock()));
         let kept = kept.await.ok()?;
         if !wait.is_zero() {
             sleep_until(arrived + wait).await;
         }
         let lasts = arrival.request.is_write && !wait.is_zero();
         Some(AdmissionPermit::after_wait(arrived, lasts, kept, queued))
-            .filter(|turn| turn.waited <= WAIT_MAX + ADMISSION_LATENESS_MAX)
+            .filter(|turn| turn.queue_time <= WAIT_MAX + ADMISSION_LATENESS_MAX)
     }
 
     /// Charges a client for a cost that is only known from the response.
@@ -255,15 +255,15 @@ impl Admission {
             return;
         }
         let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
-        self.busiest.charge(tally, cost, now);
+        self.request_stats.charge(tally, cost, now);
         if self.is_overloaded() {
-            self.lock_controller().charge(client, cost, self.since_start(now));
+            self.lock_controller().charge(client, cost, self.elapsed(now));
         }
     }
 
     /// Records a load measurement of this node.
     pub(super) fn record_load(&self, strain: LoadLevel) {
-        let now = self.since_start(clock::now());
+        let now = self.elapsed(clock::now());
         self.update_controller(|gate| gate.tick(now, strain));
     }
 
@@ -287,20 +287,20 @@ impl Admission {
     fn update_controller(&self, change: impl FnOnce(&mut AdmissionController)) {
         let mut gate = self.lock_controller();
         change(&mut gate);
-        self.is_needed.store(gate.is_needed(), Relaxed);
+        self.is_needed.store(gate.may_throttle(), Relaxed);
         self.has_pressure.store(gate.is_under_pressure(), Relaxed);
     }
 
     fn record_decision(&self, verdict: AdmissionDecision, tally: ClientCounterKey) {
         let (position, reason) = match verdict {
-            AdmissionDecision::Go => return,
+            AdmissionDecision::Admit => return,
             AdmissionDecision::Observed(number) => (OBSERVE_ONLY_REASON_INDEX, ThrottleReason::Limit(number)),
-            AdmissionDecision::Wait(_, reason) | AdmissionDecision::Refuse(reason) => {
+            AdmissionDecision::Wait(_, reason) | AdmissionDecision::Reject(reason) => {
                 (reason_index(reason), reason)
             }
         };
         self.counts.delayed[position].fetch_add(1, Relaxed);
-        self.busiest
+        self.request_stats
             .record_delay(tally, reason, position == OBSERVE_ONLY_REASON_INDEX, clock::now());
     }
 
@@ -323,12 +323,12 @@ impl Admission {
         })
     }
 
-    fn since_start(&self, now: Instant) -> Duration {
+    fn elapsed(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.started)
     }
 
     fn lock_controller(&self) -> MutexGuard<'_, AdmissionController> {
-        self.gate.lock().unwrap_or_else(PoisonError::into_inner)
+        self.controller.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -341,7 +341,7 @@ fn reason_index(reason: ThrottleReason) -> usize {
 
 impl ConnectionSlot {
     /// True while requests are queued on this connection. Later ones must then queue behind them.
-    pub fn is_busy(&self) -> bool {
+    pub fn has_queued_requests(&self) -> bool {
         self.queued.load(Acquire) > 0
     }
 }
@@ -349,14 +349,14 @@ impl ConnectionSlot {
 impl<'a> AdmissionPermit<'a> {
     fn after_wait(
         arrived: Instant,
-        lasts: bool,
+        is_held_until_done: bool,
         kept: tokio::sync::MutexGuard<'a, ()>,
         queued: QueuedRequestGuard<'a>,
     ) -> AdmissionPermit<'a> {
         AdmissionPermit {
-            waited: clock::now().saturating_duration_since(arrived),
-            lasts,
-            _kept: Some((kept, queued)),
+            queue_time: clock::now().saturating_duration_since(arrived),
+            is_held_until_done,
+            _guards: Some((kept, queued)),
         }
     }
 }

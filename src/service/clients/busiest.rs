@@ -54,7 +54,7 @@ pub struct CountedRequest<'a> {
     /// Name of the application; may be empty.
     pub application: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
-    pub asked: (&'static str, &'static str),
+    pub operation: (&'static str, &'static str),
     /// Whether the request is a write.
     pub is_write: bool,
 }
@@ -109,7 +109,7 @@ pub struct ClusterBusiestClients {
 pub struct ClientRequestStats {
     started: Instant,
     hasher: RandomState,
-    parts: [Mutex<HashMap<u64, ClientCounters>>; SHARDS],
+    shards: [Mutex<HashMap<u64, ClientCounters>>; SHARDS],
 }
 
 #[derive(Debug)]
@@ -159,7 +159,7 @@ impl ClientCounters {
         &mut self.counts[bucket_index(minute)]
     }
 
-    fn count(&mut self, minute: u64, asked: (&'static str, &'static str), cost: u32) {
+    fn record_request(&mut self, minute: u64, asked: (&'static str, &'static str), cost: u32) {
         let count = self.bucket_mut(minute);
         count.requests = count.requests.saturating_add(1);
         count.cost = count.cost.saturating_add(cost);
@@ -180,7 +180,7 @@ impl ClientCounters {
     }
 
     /// Requests of the last complete minute.
-    fn last_minute(&self) -> u64 {
+    fn requests_last_minute(&self) -> u64 {
         let before = self.minute.checked_sub(1).map(bucket_index);
         before
             .and_then(|place| self.counts.get(place))
@@ -189,8 +189,8 @@ impl ClientCounters {
 
     /// The most frequent kind of request, and a lower bound on its count.
     fn most_frequent_kind(&self) -> (String, u64) {
-        let most = self.kinds.iter().max_by_key(|(_, count)| *count);
-        most.map_or_else(
+        let max = self.kinds.iter().max_by_key(|(_, count)| *count);
+        max.map_or_else(
             || (String::new(), 0),
             |((verb, what), count)| (format!("{verb} {what}"), u64::from(*count)),
         )
@@ -238,11 +238,11 @@ impl ClientRequestStats {
         ClientRequestStats {
             started,
             hasher: RandomState::default(),
-            parts: Default::default(),
+            shards: Default::default(),
         }
     }
 
-    fn minute(&self, now: Instant) -> u64 {
+    fn minute_index(&self, now: Instant) -> u64 {
         now.saturating_duration_since(self.started).as_secs() / 60
     }
 
@@ -253,21 +253,21 @@ impl ClientRequestStats {
     }
 
     /// Counts a request.
-    pub fn count(&self, request: &CountedRequest<'_>, now: Instant) -> ClientCounterKey {
+    pub fn record_request(&self, request: &CountedRequest<'_>, now: Instant) -> ClientCounterKey {
         let CountedRequest {
             from,
             client,
             application,
-            asked,
+            operation,
             is_write,
         } = *request;
         let cost = if is_write { WRITE_COST } else { 1 };
         let (client, application) = (truncate(client), truncate(application));
         let key = self.hasher.hash_one((from, client, application));
-        let minute = self.minute(now);
+        let minute = self.minute_index(now);
         let mut rows = self.lock_shard_for_key(key);
         if let Some(row) = rows.get_mut(&key) {
-            row.count(minute, asked, cost);
+            row.record_request(minute, operation, cost);
             return ClientCounterKey(key);
         }
         if rows.len() >= CLIENTS_PER_SHARD_MAX {
@@ -282,7 +282,7 @@ impl ClientRequestStats {
             minute,
             kinds: [(("", ""), 0); TRACKED_REQUEST_KINDS],
         };
-        row.count(minute, asked, cost);
+        row.record_request(minute, operation, cost);
         rows.insert(key, row);
         ClientCounterKey(key)
     }
@@ -290,7 +290,7 @@ impl ClientRequestStats {
     /// Adds to the cost of a request that was counted.
     pub(super) fn charge(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
         if let Some(row) = self.lock_shard_for_key(key).get_mut(&key) {
-            let count = row.bucket_mut(self.minute(now));
+            let count = row.bucket_mut(self.minute_index(now));
             count.cost = count.cost.saturating_add(cost);
         }
     }
@@ -305,21 +305,21 @@ impl ClientRequestStats {
     ) {
         if let Some(row) = self.lock_shard_for_key(key).get_mut(&key) {
             row.delayed_by = Some((reason, is_observed));
-            let count = row.bucket_mut(self.minute(now));
+            let count = row.bucket_mut(self.minute_index(now));
             count.delayed = count.delayed.saturating_add(1);
         }
     }
 
     fn lock_shard_for_key(&self, key: u64) -> MutexGuard<'_, HashMap<u64, ClientCounters>> {
-        ClientRequestStats::lock_shard(&self.parts[usize::try_from(key % SHARDS as u64).unwrap_or(0)])
+        ClientRequestStats::lock_shard(&self.shards[usize::try_from(key % SHARDS as u64).unwrap_or(0)])
     }
 
     /// The busiest clients, highest cost first. Clients without a request in the counting window are evicted.
     pub fn list(&self, now: Instant) -> Vec<BusyClient> {
-        let minute = self.minute(now);
+        let minute = self.minute_index(now);
         let seconds = self.window_seconds(now);
         let mut all = Vec::new();
-        for part in &self.parts {
+        for part in &self.shards {
             let mut rows = ClientRequestStats::lock_shard(part);
             rows.retain(|_, row| {
                 row.advance(minute);
@@ -335,12 +335,12 @@ impl ClientRequestStats {
     }
 
     /// Calls `look` for each client, with its number of requests during the last complete minute.
-    fn last_minute(&self, now: Instant, mut look: impl FnMut(&ClientCounters, u64)) {
-        let minute = self.minute(now);
-        for part in &self.parts {
+    fn visit_last_minute_counts(&self, now: Instant, mut look: impl FnMut(&ClientCounters, u64)) {
+        let minute = self.minute_index(now);
+        for part in &self.shards {
             for row in ClientRequestStats::lock_shard(part).values_mut() {
                 row.advance(minute);
-                look(row, row.last_minute());
+                look(row, row.requests_last_minute());
             }
         }
     }
@@ -348,7 +348,7 @@ impl ClientRequestStats {
     /// Clients that sent at least this many requests per second during the last complete minute, highest cost first.
     fn clients_above_rate(&self, per_second: f64, now: Instant) -> Vec<BusyClient> {
         let mut busy = Vec::new();
-        self.last_minute(now, |row, requests| {
+        self.visit_last_minute_counts(now, |row, requests| {
             if requests as f64 >= per_second * MINUTE.as_secs_f64() {
                 busy.push(row.summary(requests, MINUTE.as_secs_f64()));
             }
@@ -359,9 +359,9 @@ impl ClientRequestStats {
 
     /// Requests per second of the busiest client during the last complete minute.
     pub(in crate::service) fn max_per_second(&self, now: Instant) -> f64 {
-        let mut most = 0;
-        self.last_minute(now, |_, requests| most = most.max(requests));
-        most as f64 / MINUTE.as_secs_f64()
+        let mut max = 0;
+        self.visit_last_minute_counts(now, |_, requests| max = max.max(requests));
+        max as f64 / MINUTE.as_secs_f64()
     }
 
     /// Length of the counting window, in seconds.
@@ -447,7 +447,7 @@ fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
 impl Clients {
     /// The busiest clients of this node.
     pub(in crate::service) fn local_busiest_clients(&self) -> Vec<BusyClient> {
-        self.busiest.list(clock::now())
+        self.request_stats.list(clock::now())
     }
 
     /// Logs each client with a very high request rate, at most once an hour. Runs until its task is cancelled.
@@ -457,7 +457,7 @@ impl Clients {
             tokio::time::sleep(MINUTE).await;
             let now = clock::now();
             logged.retain(|_, at| now.saturating_duration_since(*at) < LOG_INTERVAL);
-            for client in self.busiest.clients_above_rate(LOG_THRESHOLD_PER_SECOND, now) {
+            for client in self.request_stats.clients_above_rate(LOG_THRESHOLD_PER_SECOND, now) {
                 let BusyClient {
                     address,
                     client: sdk,
@@ -481,7 +481,7 @@ impl Clients {
     /// The clients that caused the most load during the last few minutes, across all nodes.
     pub async fn cluster_busiest_clients(&self) -> ClusterBusiestClients {
         let (mut lists, mut silent) = (vec![self.local_busiest_clients()], Vec::new());
-        for (member, clients) in self.others.query(&PeerQuery::Busiest {}).await {
+        for (member, clients) in self.peers.query(&PeerQuery::Busiest {}).await {
             match clients {
                 Some(clients) => lists.push(clients),
                 None => silent.push(member.id.0),
@@ -508,7 +508,7 @@ mod tests {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
             application: "shop",
-            asked: READ,
+            operation: READ,
             is_write: false,
         }
     }
@@ -522,16 +522,16 @@ mod tests {
         let start = clock::now();
         let busiest = ClientRequestStats::new(start);
         for _ in 0..300 {
-            busiest.count(&request(1, "Go"), seconds_later(start, 10));
+            busiest.record_request(&request(1, "Go"), seconds_later(start, 10));
         }
         for second in 0..100 {
-            busiest.count(&request(2, "Go"), seconds_later(start, 200 + second));
+            busiest.record_request(&request(2, "Go"), seconds_later(start, 200 + second));
             let beat = CountedRequest {
-                asked: HEARTBEAT,
+                operation: HEARTBEAT,
                 ..request(2, "Go")
             };
-            busiest.count(&beat, seconds_later(start, 200 + second));
-            busiest.count(&beat, seconds_later(start, 200 + second));
+            busiest.record_request(&beat, seconds_later(start, 200 + second));
+            busiest.record_request(&beat, seconds_later(start, 200 + second));
         }
         let list = busiest.list(seconds_later(start, 299));
         let counts: Vec<_> = list
@@ -552,19 +552,19 @@ mod tests {
         let start = clock::now();
         let busiest = ClientRequestStats::new(start);
         for _ in 0..4 {
-            busiest.count(&request(1, "reads"), start);
+            busiest.record_request(&request(1, "reads"), start);
         }
         let write = CountedRequest {
             is_write: true,
             ..request(2, "writes")
         };
         busiest.record_delay(
-            busiest.count(&write, start),
+            busiest.record_request(&write, start),
             ThrottleReason::Limit(2),
             true,
             start,
         );
-        busiest.charge(busiest.count(&request(3, "exports"), start), 99, start);
+        busiest.charge(busiest.record_request(&request(3, "exports"), start), 99, start);
         let list = busiest.list(start);
         let shown = list
             .iter()
@@ -582,13 +582,13 @@ mod tests {
         let start = clock::now();
         let busiest = ClientRequestStats::new(start);
         for _ in 0..50 {
-            busiest.count(&request(1, "busy"), start);
+            busiest.record_request(&request(1, "busy"), start);
         }
         for number in 0..5 * SHARDS * CLIENTS_PER_SHARD_MAX {
-            busiest.count(&request(2, &number.to_string()), start);
+            busiest.record_request(&request(2, &number.to_string()), start);
         }
         let kept: usize = busiest
-            .parts
+            .shards
             .iter()
             .map(|part| ClientRequestStats::lock_shard(part).len())
             .sum();
@@ -602,9 +602,9 @@ mod tests {
         let start = clock::now();
         let busiest = ClientRequestStats::new(start);
         for _ in 0..600 {
-            busiest.count(&request(1, "busy"), start);
+            busiest.record_request(&request(1, "busy"), start);
         }
-        busiest.count(&request(2, "calm"), start);
+        busiest.record_request(&request(2, "calm"), start);
         let names = |at| -> Vec<_> {
             let busy = busiest.clients_above_rate(10.0, at);
             busy.into_iter()
@@ -623,9 +623,9 @@ mod tests {
         let nodes = [ClientRequestStats::new(start), ClientRequestStats::new(start)];
         for node in &nodes {
             for _ in 0..3 {
-                node.count(&request(1, "Go"), start);
+                node.record_request(&request(1, "Go"), start);
             }
-            node.count(&request(2, "Java"), start);
+            node.record_request(&request(2, "Java"), start);
         }
         let all = merge(nodes.iter().map(|node| node.list(start)));
         let counts: Vec<_> = all

@@ -32,13 +32,13 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct ExpensiveReadLimiter {
     /// Number of slots that one address may use. One more is reserved for other addresses.
-    places: usize,
-    state: Mutex<State>,
+    slots_per_address: usize,
+    state: Mutex<LimiterState>,
     counts: Arc<ThrottleCounts>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct LimiterState {
     all: ReadUsage,
     /// Usage by address. Contains only addresses that hold a slot or memory.
     held: HashMap<IpAddr, ReadUsage>,
@@ -47,14 +47,14 @@ struct State {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct ReadUsage {
-    places: usize,
+    slots: usize,
     bytes: usize,
 }
 
 /// The slot and memory that one read holds. Released on drop.
 #[derive(Debug)]
 pub struct ExpensiveReadPermit {
-    of: Arc<ExpensiveReadLimiter>,
+    limiter: Arc<ExpensiveReadLimiter>,
     address: IpAddr,
     amount: ReadUsage,
 }
@@ -62,7 +62,7 @@ pub struct ExpensiveReadPermit {
 impl ExpensiveReadLimiter {
     pub(super) fn new(processors: usize, counts: Arc<ThrottleCounts>) -> ExpensiveReadLimiter {
         ExpensiveReadLimiter {
-            places: processors.max(2),
+            slots_per_address: processors.max(2),
             state: Mutex::default(),
             counts,
         }
@@ -97,7 +97,7 @@ impl ExpensiveReadLimiter {
     }
 
     /// Updates the state, and starts the queued reads that now fit.
-    fn update_state(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+    fn update_state(self: &Arc<Self>, change: impl FnOnce(&mut LimiterState)) {
         let mut granted = Vec::new();
         let mut state = self.state();
         state.waiting.retain(|(.., grant)| !grant.is_closed());
@@ -106,9 +106,9 @@ impl ExpensiveReadLimiter {
             .next_queued_position(&state)
             .and_then(|at| state.waiting.remove(at))
         {
-            let (of, amount) = (Arc::clone(self), ReadUsage { places: 1, bytes });
+            let (limiter, amount) = (Arc::clone(self), ReadUsage { slots: 1, bytes });
             state.replace_usage(address, ReadUsage::default(), amount);
-            granted.push((grant, ExpensiveReadPermit { of, address, amount }));
+            granted.push((grant, ExpensiveReadPermit { limiter, address, amount }));
         }
         // IMPORTANT: unlock first. A permit whose waiter is gone is dropped, and dropping it takes the same
         // lock.
@@ -119,8 +119,8 @@ impl ExpensiveReadLimiter {
     }
 
     /// Position of the queued read that starts next.
-    fn next_queued_position(&self, state: &State) -> Option<usize> {
-        if state.all.places > self.places {
+    fn next_queued_position(&self, state: &LimiterState) -> Option<usize> {
+        if state.all.slots > self.slots_per_address {
             return None;
         }
         let fitting = state
@@ -129,7 +129,7 @@ impl ExpensiveReadLimiter {
             .enumerate()
             .filter_map(|(at, (address, bytes, _))| {
                 let held = state.held.get(address).copied().unwrap_or_default();
-                let fits = held.places < self.places
+                let fits = held.slots < self.slots_per_address
                     && held.bytes + bytes <= MEMORY_BUDGET_BYTES / 4 * 3
                     && state.all.bytes + bytes <= MEMORY_BUDGET_BYTES;
                 fits.then_some((held, at))
@@ -137,16 +137,16 @@ impl ExpensiveReadLimiter {
         fitting.min().map(|(_, at)| at)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, LimiterState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl LimiterState {
     fn replace_usage(&mut self, address: IpAddr, old: ReadUsage, new: ReadUsage) {
         let held = self.held.entry(address).or_default();
         for sum in [&mut self.all, &mut *held] {
-            sum.places = sum.places + new.places - old.places;
+            sum.slots = sum.slots + new.slots - old.slots;
             sum.bytes = sum.bytes + new.bytes - old.bytes;
         }
         if *held == ReadUsage::default() {
@@ -159,9 +159,9 @@ impl ExpensiveReadPermit {
     /// Releases the slot and keeps only `bytes` of memory. Call this once the response is built, or when it is
     /// streamed.
     pub fn shrink_to(&mut self, bytes: usize) {
-        let (address, new) = (self.address, ReadUsage { places: 0, bytes });
+        let (address, new) = (self.address, ReadUsage { slots: 0, bytes });
         let old = std::mem::replace(&mut self.amount, new);
-        self.of
+        self.limiter
             .update_state(|state| state.replace_usage(address, old, new));
     }
 }

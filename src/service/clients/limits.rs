@@ -76,7 +76,7 @@ impl Limits {
     }
 
     /// A warning if the user of a limit does not exist or is an administrator.
-    pub fn warning(&self, limit: &Limit) -> Option<&'static str> {
+    pub fn user_warning(&self, limit: &Limit) -> Option<&'static str> {
         limit.warning(&self.state.access_directory())
     }
 

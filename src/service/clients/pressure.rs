@@ -34,7 +34,7 @@ const IDLE_UTILIZATION: f64 = 0.2;
 
 impl Clients {
     /// Samples the load of this node, and applies changes of the stored limits. Runs until its task is cancelled.
-    pub async fn watch_pressure(&self) {
+    pub async fn monitor_load(&self) {
         let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
         loop {
             let had_pressure = self.admission.is_overloaded();
@@ -54,8 +54,8 @@ impl Clients {
             let waits =
                 |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_UTILIZATION;
             self.admission.record_load(match () {
-                () if waits(OVERLOAD_THRESHOLD) || self.is_nearly_full() => LoadLevel::Over,
-                () if waits(QUEUEING_THRESHOLD) => LoadLevel::Tight,
+                () if waits(OVERLOAD_THRESHOLD) || self.is_near_capacity() => LoadLevel::Overloaded,
+                () if waits(QUEUEING_THRESHOLD) => LoadLevel::NearCapacity,
                 () if busy < IDLE_UTILIZATION => LoadLevel::Idle,
                 () => LoadLevel::Busy,
             });
@@ -64,7 +64,7 @@ impl Clients {
     }
 
     /// True if three quarters of a limit that all clients share are in use.
-    fn is_nearly_full(&self) -> bool {
+    fn is_near_capacity(&self) -> bool {
         self.metrics.grpc.in_flight.load(Relaxed) >= REQUESTS_MAX / 4 * 3
             || self.log.consensus().is_nearly_full()
     }

@@ -69,7 +69,7 @@ impl RecentDisconnects {
     }
 
     /// Returns the connections that closed around the given time. Handles [`PeerQuery::Departed`].
-    pub(in crate::service) fn find_near_time(
+    pub(in crate::service) fn find_closed_around(
         &self,
         at_ms: i64,
         service: Option<&ServiceKey>,
@@ -138,9 +138,9 @@ impl Clients {
             service: service.map(NamedService::from_key),
             ip: ip.to_owned(),
         };
-        let mut all = self.departures.find_near_time(at_ms, service, ip);
+        let mut all = self.recent_disconnects.find_closed_around(at_ms, service, ip);
         all.extend(
-            self.others
+            self.peers
                 .query_connected::<Vec<DisconnectReport>>(&question)
                 .await
                 .into_iter()

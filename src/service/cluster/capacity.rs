@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::notices::Notice;
 use engine::capacity::{Capacity, LimitUsage, WatchKind};
 use engine::discovery::{Discovery, OVERSIZED_LIST_BYTES};
-use engine::metrics::{Grpc, Page, names, process};
+use engine::metrics::{GrpcMetrics, Page, names, process};
 
 /// Reads the usage of each limit from the component that enforces it.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub struct CapacityGauges {
     /// Stores instances and rendered responses.
     pub discovery: Arc<Discovery>,
     /// Counts connections.
-    pub grpc: Arc<Grpc>,
+    pub grpc: Arc<GrpcMetrics>,
 }
 
 impl CapacityGauges {
@@ -50,7 +50,7 @@ impl CapacityGauges {
             LimitUsage::new(
                 LimitUsage::REGISTRY,
                 registry_bytes,
-                registry_bytes + figures.room_bytes,
+                registry_bytes + figures.remaining_bytes,
             ),
             LimitUsage::new(
                 LimitUsage::LISTENERS,
@@ -59,7 +59,7 @@ impl CapacityGauges {
             ),
             LimitUsage::new(
                 LimitUsage::RESPONSE_CACHE,
-                figures.answer_bytes,
+                figures.response_cache_bytes,
                 capacity.response_cache_bytes_max(),
             ),
         ];
@@ -69,7 +69,7 @@ impl CapacityGauges {
     /// A notice for each service whose list is too large for some SDKs, or nearly so.
     pub(super) fn oversized_services(&self) -> impl Iterator<Item = Notice> {
         self.discovery.oversized_services().into_iter().map(|(service, _)| Notice {
-            sentence: format!(
+            message: format!(
                 "the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 \
                  MiB: see docs/operations/large-services.md",
                 service.grouped_name(),
@@ -77,13 +77,13 @@ impl CapacityGauges {
                 OVERSIZED_LIST_BYTES >> 20
             ),
             is_problem: false,
-            is_of_node: false,
+            is_node_specific: false,
         })
     }
 
     /// Adds the capacity metrics to the metrics page.
     pub(super) fn render_metrics(&self, page: &mut Page) {
-        page.header(&names::NAMING_WIDE_LIST);
+        page.add_header(&names::NAMING_WIDE_LIST);
         for (service, bytes) in self.discovery.oversized_services() {
             let namespace = service.namespace_id();
             let labels = [

@@ -23,8 +23,8 @@ use raft::{Checksum, Index, Member, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use self::clocks::{ClockSkewTracker, Offset};
-use self::comparison::{Comparison, MemberDigests, add_conflict};
+use self::clocks::{ClockSkewTracker, ClockOffset};
+use self::comparison::{Comparison, MemberDigests, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
 use crate::service::base::wall_clock::{ClockReading, WallClock};
@@ -94,10 +94,10 @@ pub(in crate::service) struct StateDigests {
 struct MemberResponse {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
-    clock: Option<Offset>,
+    clock: Option<ClockOffset>,
     /// The member's clock, and when it was read. `None` from versions before 0.4.
     reading: Option<ClockReading>,
-    company: Option<u64>,
+    external_auth_fingerprint: Option<u64>,
     state: Option<String>,
 }
 
@@ -117,20 +117,20 @@ impl Cluster {
             let (here, members) = (&status.identity, &status.raft.configuration);
             let at = self.indexes_to_query(&stood);
             let others = members.members.values().filter(|member| member.id != here.id);
-            let answers = query_all_members(&self.others.credentials, others, &mut lines, &at).await;
+            let responses = query_all_members(&self.peers.credentials, others, &mut lines, &at).await;
             clocks.record_round(
-                answers
+                responses
                     .iter()
-                    .filter_map(|(node, answer)| Some((*node, answer.clock?))),
+                    .filter_map(|(node, response)| Some((*node, response.clock?))),
             );
-            self.update_replica_state(&mut replica, best_peer(&answers, status.raft.leader));
+            self.update_replica_state(&mut replica, most_up_to_date_peer(&responses, status.raft.leader));
             self.clock().record(
-                answers
+                responses
                     .iter()
-                    .filter_map(|(node, answer)| Some((*node, answer.reading?))),
+                    .filter_map(|(node, response)| Some((*node, response.reading?))),
             );
-            let settings = self.role_mapping_warnings(&answers);
-            let digests = answers.into_iter().map(|(node, answer)| (node, answer.digests));
+            let settings = self.role_mapping_warnings(&responses);
+            let digests = responses.into_iter().map(|(node, response)| (node, response.digests));
             let mut digests: BTreeMap<NodeId, MemberDigests> = digests.collect();
             stood = digests
                 .values()
@@ -143,7 +143,7 @@ impl Cluster {
             let own = places.iter().filter_map(|index| self.state.digest_point(*index));
             let own = MemberDigests {
                 boot: here.boot,
-                definition: DIGEST_DEFINITION,
+                digest_version: DIGEST_DEFINITION,
                 points: own.map(|point| (point.index, point)).collect(),
             };
             digests.insert(here.id, own);
@@ -153,7 +153,7 @@ impl Cluster {
             if let Some(conflict) = status.raft.conflict {
                 let leader = digests.get(&conflict.leader);
                 let applied = leader.and_then(|member| member.points.keys().next_back().copied());
-                add_conflict(&mut divergences, here.id, conflict, applied);
+                add_log_conflict(&mut divergences, here.id, conflict, applied);
                 differing.insert(conflict.leader);
             }
             let found = ComparisonResult {
@@ -161,7 +161,7 @@ impl Cluster {
                 differing: differing.len(),
                 compared_ms: match compared {
                     true => clock::wall_ms(),
-                    false => self.agreement.result.load().compared_ms,
+                    false => self.consistency.result.load().compared_ms,
                 },
                 warnings: if status.leads() {
                     [clocks.warnings(here.id), settings].concat()
@@ -174,8 +174,8 @@ impl Cluster {
     }
 
     fn store_comparison(&self, found: &ComparisonResult) {
-        let before = self.agreement.result.swap(Arc::new(found.clone()));
-        log_changes(&before.divergences, &found.divergences);
+        let before = self.consistency.result.swap(Arc::new(found.clone()));
+        log_divergence_changes(&before.divergences, &found.divergences);
         if before.warnings.is_empty() {
             for warning in &found.warnings {
                 tracing::warn!("{warning}");
@@ -185,27 +185,27 @@ impl Cluster {
 
     /// The wall clock of this node, as checked against those of the members.
     pub fn clock(&self) -> &Arc<WallClock> {
-        &self.agreement.clock
+        &self.consistency.clock
     }
 
     /// Members whose state differs from that of others.
     pub fn divergences(&self) -> Vec<Divergence> {
-        self.agreement.result.load().divergences.clone()
+        self.consistency.result.load().divergences.clone()
     }
 
     /// Warnings for operators: corrupt files on this node and, if it is the leader, members whose clocks or
     /// settings differ from its own.
     pub fn member_warnings(&self) -> Vec<String> {
-        let warnings = self.agreement.result.load().warnings.clone();
-        warnings.into_iter().chain(self.damage_warning()).collect()
+        let warnings = self.consistency.result.load().warnings.clone();
+        warnings.into_iter().chain(self.corruption_warning()).collect()
     }
 
     /// A warning for each member that maps external accounts to different roles. A login on that member would overwrite
     /// the roles stored by a login on this node.
-    fn role_mapping_warnings(&self, answers: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
+    fn role_mapping_warnings(&self, responses: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
         let here = self.node.external_auth_fingerprint();
-        let differ = |answer: &MemberResponse| answer.company.is_some_and(|there| there != here);
-        let others = answers.iter().filter(|(_, answer)| differ(answer));
+        let differ = |response: &MemberResponse| response.external_auth_fingerprint.is_some_and(|there| there != here);
+        let others = responses.iter().filter(|(_, response)| differ(response));
         let sentence = |(id, _): (&NodeId, &MemberResponse)| {
             format!(
                 "node {} has different SSO or LDAP settings (accounts or roles) than node {}: set the same \
@@ -220,7 +220,7 @@ impl Cluster {
     /// Returns the divergence if this node differs from a majority of the members.
     pub(in crate::service) fn differs_from_majority(&self) -> Option<Divergence> {
         let here = self.log.consensus().status().identity.id;
-        let found = self.agreement.result.load();
+        let found = self.consistency.result.load();
         found
             .divergences
             .iter()
@@ -247,7 +247,7 @@ impl Cluster {
     }
 
     pub(in crate::service) fn render_consistency_metrics(&self, page: &mut Page) {
-        let found = self.agreement.result.load();
+        let found = self.consistency.result.load();
         page.add_integer(&names::STATE_DIFFERS, &[], found.differing as u64);
         page.add_number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
@@ -272,12 +272,12 @@ impl Cluster {
 
 /// The up-to-date peer with the highest applied index. A peer that runs an older version counts as up to date if it is
 /// the leader.
-fn best_peer(answers: &BTreeMap<NodeId, MemberResponse>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
-    let current = answers.iter().filter(|(id, answer)| match &answer.state {
+fn most_up_to_date_peer(responses: &BTreeMap<NodeId, MemberResponse>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
+    let current = responses.iter().filter(|(id, response)| match &response.state {
         Some(state) => state == ReplicaState::Current.as_str(),
         None => leader == Some(**id),
     });
-    let applied = current.filter_map(|(id, answer)| Some((*id, *answer.digests.points.keys().next_back()?)));
+    let applied = current.filter_map(|(id, response)| Some((*id, *response.digests.points.keys().next_back()?)));
     applied.max_by_key(|(_, index)| *index)
 }
 
@@ -304,17 +304,17 @@ async fn query_all_members(
             (member, query_member(line, question).await)
         });
     }
-    let mut answers = BTreeMap::new();
+    let mut responses = BTreeMap::new();
     while let Some(asked) = asking.join_next().await {
         // A task that panicked counts as no response.
-        if let Ok((member, Some((line, answer)))) = asked {
-            if let Some(answer) = answer {
-                answers.insert(member.id, answer);
+        if let Ok((member, Some((line, response)))) = asked {
+            if let Some(response) = response {
+                responses.insert(member.id, response);
             }
             lines.insert(member.id, (member, line));
         }
     }
-    answers
+    responses
 }
 
 async fn connect(credentials: &Credentials, member: &Member) -> Option<PeerClient> {
@@ -338,31 +338,31 @@ async fn query_member(
 ) -> Option<(PeerClient, Option<MemberResponse>)> {
     let mut line = line?;
     let asked = clock::wall_ms();
-    let answer = match line.call(&Call::Ask(question), QUERY_TIMEOUT).await.ok()? {
-        CallReply::Answer(answer) => serde_json::from_slice::<StateDigests>(&answer).ok(),
+    let response = match line.call(&Call::Query(question), QUERY_TIMEOUT).await.ok()? {
+        CallReply::Answer(response) => serde_json::from_slice::<StateDigests>(&response).ok(),
         _ => None,
     };
     let answered = clock::wall_ms();
     let boot = line.server_identity().identity.boot;
-    let answer = answer.map(|answer| {
-        let points = answer.points.iter().filter_map(parse_digest_point);
+    let response = response.map(|response| {
+        let points = response.points.iter().filter_map(parse_digest_point);
         let digests = MemberDigests {
             boot,
-            definition: answer.definition,
+            digest_version: response.definition,
             points: points.map(|point| (point.index, point)).collect(),
         };
         MemberResponse {
             digests,
-            clock: Offset::measure(answer.wall_ms, asked, answered),
-            reading: (answer.wall_ms > 0).then(|| ClockReading {
-                wall_ms: answer.wall_ms,
+            clock: ClockOffset::measure(response.wall_ms, asked, answered),
+            reading: (response.wall_ms > 0).then(|| ClockReading {
+                wall_ms: response.wall_ms,
                 at: clock::now(),
             }),
-            company: answer.company,
-            state: answer.state,
+            external_auth_fingerprint: response.company,
+            state: response.state,
         }
     });
-    Some((line, answer))
+    Some((line, response))
 }
 
 fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<DigestPoint> {
@@ -374,7 +374,7 @@ fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<Digest
 }
 
 /// Logs new divergences, and when all of them are resolved.
-fn log_changes(before: &[Divergence], now: &[Divergence]) {
+fn log_divergence_changes(before: &[Divergence], now: &[Divergence]) {
     let among = |all: &[Divergence], one: &Divergence| {
         all.iter().any(|other| {
             (other.node, other.from_majority, &other.from) == (one.node, one.from_majority, &one.from)
@@ -400,14 +400,14 @@ mod tests {
             state: Digest(u128::MAX - 1),
         };
         let sent = (point.index.0, point.log.0, format!("{:x}", point.state.0));
-        let answer = StateDigests {
+        let response = StateDigests {
             definition: 1,
             points: vec![sent],
             wall_ms: 1,
             company: Some(2),
             state: None,
         };
-        let bytes = serde_json::to_vec(&answer).expect("JSON");
+        let bytes = serde_json::to_vec(&response).expect("JSON");
         let back: StateDigests = serde_json::from_slice(&bytes).expect("reads");
         assert_eq!(
             back.points

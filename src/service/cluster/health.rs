@@ -39,7 +39,7 @@ impl Cluster {
     /// # Errors
     /// A message for operators that describes the problem.
     pub fn health(&self) -> Result<(), String> {
-        self.check_data()?;
+        self.check_data_health()?;
         let status = self.log.consensus().status();
         if status.space != DiskSpaceLevel::Ample {
             return Err(
@@ -58,7 +58,7 @@ impl Cluster {
     /// # Errors
     /// Same as [`Cluster::health`].
     pub fn readiness(&self) -> Result<(), String> {
-        self.check_data()?;
+        self.check_data_health()?;
         // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.
         self.check_caught_up()
     }
@@ -72,7 +72,7 @@ impl Cluster {
     }
 
     /// Checks that the data of this node is not known to be wrong or stale.
-    fn check_data(&self) -> Result<(), String> {
+    fn check_data_health(&self) -> Result<(), String> {
         let status = self.log.consensus().status();
         if let Some(reason) = &status.failure {
             return Err(format!(
@@ -133,7 +133,7 @@ impl Cluster {
     }
 
     /// The highest ID that a config or a history row can currently have, and the ID of this node.
-    pub fn newest_id(&self) -> (u64, u64) {
+    pub fn max_config_id(&self) -> (u64, u64) {
         let node = self.log.consensus().status().identity.id.0;
         (domain::state::first_id(self.log.consensus().applied()), node)
     }

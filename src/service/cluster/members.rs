@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Cluster;
 use super::outages::MemberOutage;
 use crate::service::peer_queries::{PeerQuery, call_member};
-use engine::capacity::{LimitUsage, lost_node_notice};
+use engine::capacity::{LimitUsage, failover_capacity_notice};
 use engine::clock;
 use engine::cluster::{Call, CallReply};
 use engine::error::{Error, Result};
@@ -130,12 +130,12 @@ impl Cluster {
     /// All members, sorted by ID.
     pub async fn members(&self) -> Vec<MemberState> {
         let mut members = vec![self.local_member_state()];
-        for (member, state) in self.others.query::<MemberState>(&PeerQuery::Member {}).await {
+        for (member, state) in self.peers.query::<MemberState>(&PeerQuery::Member {}).await {
             members.push(MemberState {
                 is_reachable: state.is_some(),
                 id: member.id.0,
                 address: member.address,
-                silences: self.silences.for_member(member.id.0),
+                silences: self.outages.for_member(member.id.0),
                 ..state.unwrap_or_default()
             });
         }
@@ -143,7 +143,7 @@ impl Cluster {
             .iter()
             .map(|member| (member.id, &*member.shares))
             .collect();
-        let notice = lost_node_notice(&shares);
+        let notice = failover_capacity_notice(&shares);
         members[0].notices.extend(notice);
         members.sort_by_key(|member| member.id);
         members
@@ -174,11 +174,11 @@ impl Cluster {
             applied: self.log.consensus().applied().0,
             feature_level: self.node.feature_level,
             free_bytes: self.node.writer.free_bytes.load(Relaxed),
-            space: to_member_space(status.space),
+            space: to_disk_status(status.space),
             stored_bytes: self.state.stored_bytes(),
             memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
-            load: process::machine_load().load_share,
+            load: process::machine_load().load_ratio,
             uptime_s: self.node.started.elapsed().as_secs(),
             notices: self
                 .notices
@@ -208,7 +208,7 @@ impl Cluster {
     }
 
     /// A warning that lists the corrupt files of this node and explains how they can be repaired.
-    pub(super) fn damage_warning(&self) -> Option<String> {
+    pub(super) fn corruption_warning(&self) -> Option<String> {
         let damage = Some(
             self.state
                 .verifier()
@@ -244,7 +244,7 @@ impl Cluster {
             let removed = self.log.consensus().change(change).await;
             return removed
                 .map(drop)
-                .map_err(|refusal| Error::Unavailable(refusal.to_string()));
+                .map_err(|rejection| Error::Unavailable(rejection.to_string()));
         }
         self.call_leader(&Call::Change(change)).await
     }
@@ -261,7 +261,7 @@ impl Cluster {
                 .consensus()
                 .transfer(to, clock::now() + MEMBERSHIP_CHANGE_TIMEOUT)
                 .await;
-            return handed.map_err(|refusal| Error::Unavailable(refusal.to_string()));
+            return handed.map_err(|rejection| Error::Unavailable(rejection.to_string()));
         }
         self.call_leader(&Call::Transfer(to)).await
     }
@@ -274,9 +274,9 @@ impl Cluster {
             .and_then(|leader| status.raft.configuration.members.get(&leader));
         let leader: &Member =
             leader.ok_or_else(|| Error::Unavailable("the cluster has no leader".to_owned()))?;
-        match call_member(&self.others.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
+        match call_member(&self.peers.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
             Some(CallReply::Done(_)) => Ok(()),
-            Some(CallReply::Refused(refused)) => Err(Error::Invalid(refused.sentence)),
+            Some(CallReply::Refused(rejected)) => Err(Error::Invalid(rejected.sentence)),
             _ => Err(Error::Unavailable(
                 "the leader did not respond: check whether the change was applied".to_owned(),
             )),
@@ -284,7 +284,7 @@ impl Cluster {
     }
 }
 
-fn to_member_space(space: DiskSpaceLevel) -> MemberDiskStatus {
+fn to_disk_status(space: DiskSpaceLevel) -> MemberDiskStatus {
     match space {
         DiskSpaceLevel::Ample => MemberDiskStatus::Ample,
         DiskSpaceLevel::Low => MemberDiskStatus::Low,
@@ -301,8 +301,8 @@ mod tests {
         for (sent, shown) in [(["leader", "low"], ["leader", "low"]), (["", "new"], ["", ""])] {
             let sent = serde_json::json!({"role": sent[0], "space": sent[1]});
             let member: MemberState = serde_json::from_value(sent).expect("readable");
-            let answer = serde_json::to_value(member).expect("JSON");
-            assert_eq!([&answer["role"], &answer["space"]], [shown[0], shown[1]]);
+            let response = serde_json::to_value(member).expect("JSON");
+            assert_eq!([&response["role"], &response["space"]], [shown[0], shown[1]]);
         }
     }
 }

@@ -4,7 +4,7 @@ use raft::Member;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use crate::service::clients::is_address;
+use crate::service::clients::is_redirect_address;
 use crate::service::peer_queries::PeerQuery;
 use domain::model::address;
 use engine::clock;
@@ -58,7 +58,7 @@ impl Cluster {
     /// All members with their loads, sorted by ID.
     pub async fn nodes(&self) -> Vec<Node> {
         let mut nodes: Vec<_> = self
-            .others
+            .peers
             .query(&PeerQuery::Load {})
             .await
             .into_iter()
@@ -74,7 +74,7 @@ impl Cluster {
         nodes.push(Node {
             id: self.log.consensus().status().identity.id.0,
             address: self.node.address(),
-            load: Some(self.load()),
+            load: Some(self.local_load()),
         });
         nodes.sort_by_key(|node| node.id);
         nodes
@@ -87,7 +87,7 @@ impl Cluster {
             return self.node.address();
         }
         let asked = self
-            .others
+            .peers
             .query_selected::<Load>(&PeerQuery::Load {}, |member| member.id.0 == id)
             .await;
         match asked.into_iter().next() {
@@ -107,13 +107,13 @@ impl Cluster {
         let here = self.log.consensus().status().identity.id.0;
         for ClientMove { from, to, keep } in moves {
             // Clients accept an IP address but no host name.
-            let to = is_address(&to).then_some(to);
+            let to = is_redirect_address(&to).then_some(to);
             if from == here {
-                done &= self.clients.move_all_but(keep, to.as_deref()).is_ok();
+                done &= self.clients.redirect_excess_clients(keep, to.as_deref()).is_ok();
                 continue;
             }
             let question = PeerQuery::KeepClients { keep, to };
-            let asked = self.others.query_one::<usize>(from, &question).await;
+            let asked = self.peers.query_one::<usize>(from, &question).await;
             done &= asked.is_some();
         }
         done
@@ -142,16 +142,16 @@ impl Cluster {
         }
         let within = clock::now() + self.log.write_timeout();
         let handed = self.log.consensus().transfer(Some(member.id), within).await;
-        handed.map_err(|refusal| Error::Unavailable(refusal.to_string()))
+        handed.map_err(|rejection| Error::Unavailable(rejection.to_string()))
     }
 
-    pub(in crate::service) fn load(&self) -> Load {
+    pub(in crate::service) fn local_load(&self) -> Load {
         let machine = engine::metrics::process::machine_load();
         Load {
             address: self.node.address(),
             clients: self.clients.count(),
             load: machine.load,
-            cpu: machine.load_share,
+            cpu: machine.load_ratio,
         }
     }
 }
@@ -177,17 +177,17 @@ fn plan_client_moves(nodes: &[Node], factor: f64) -> Vec<ClientMove> {
     loads.sort_by_key(|(clients, node)| (*clients, node.id));
     let total: usize = loads.iter().map(|(clients, _)| clients).sum();
     let average = total.checked_div(loads.len()).unwrap_or_default() as f64;
-    let (most, least) = (
+    let (max, least) = (
         (average * (1.0 + factor)) as usize,
         (average * (1.0 - factor)) as usize,
     );
-    let full = loads.iter().rev().filter(|(clients, _)| *clients > most);
+    let full = loads.iter().rev().filter(|(clients, _)| *clients > max);
     let empty = loads.iter().filter(|(clients, _)| *clients < least);
     full.zip(empty)
         .map(|((_, full), (_, empty))| ClientMove {
             from: full.id,
             to: empty.address.clone(),
-            keep: most,
+            keep: max,
         })
         .collect()
 }

@@ -26,20 +26,20 @@ const RELOG_INTERVAL_MS: i64 = 24 * 3_600 * 1_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Notice {
     /// A complete sentence that does not name the reporting node.
-    pub sentence: String,
+    pub message: String,
     /// Whether something is already failing. If not, nodes can still be restarted and upgraded.
     pub is_problem: bool,
     /// Whether the notice applies to this node rather than the entire cluster.
-    pub is_of_node: bool,
+    pub is_node_specific: bool,
 }
 
 impl Notice {
     /// The message for a list that combines the notices of all nodes.
     pub fn message_for_node(&self, node: u64) -> String {
-        if self.is_of_node {
-            format!("node {node}: {}", self.sentence)
+        if self.is_node_specific {
+            format!("node {node}: {}", self.message)
         } else {
-            self.sentence.clone()
+            self.message.clone()
         }
     }
 }
@@ -55,20 +55,20 @@ pub struct Notices {
     /// TLS configuration of each port that has a certificate.
     tls: Vec<Arc<Tls>>,
     /// Messages about settings carried over from Nacos or an earlier version.
-    carried: Vec<String>,
+    legacy_settings: Vec<String>,
     /// The usage of each limit.
     pub gauges: CapacityGauges,
 }
 
 impl Notices {
-    /// Creates the notice collector. `tls` lists the ports that have a certificate. `carried` contains
+    /// Creates the notice collector. `tls` lists the ports that have a certificate. `legacy_settings` contains
     /// messages about settings carried over from Nacos or an earlier version.
     pub fn new(
         access: Arc<Access>,
         transport: Transport,
         token: ClusterToken,
         tls: Vec<Arc<Tls>>,
-        carried: Vec<String>,
+        legacy_settings: Vec<String>,
         gauges: CapacityGauges,
     ) -> Notices {
         Notices {
@@ -76,7 +76,7 @@ impl Notices {
             transport,
             token,
             tls,
-            carried,
+            legacy_settings,
             gauges,
         }
     }
@@ -90,14 +90,14 @@ impl Notices {
         notices.extend(self.gauges.oversized_services());
         let shares = self.gauges.usage();
         let sentences = self
-            .carried
+            .legacy_settings
             .iter()
             .cloned()
             .chain(shares.iter().filter_map(LimitUsage::near_limit_notice));
-        notices.extend(sentences.map(|sentence| Notice {
-            sentence,
+        notices.extend(sentences.map(|message| Notice {
+            message,
             is_problem: false,
-            is_of_node: true,
+            is_node_specific: true,
         }));
         notices.sort();
         // Both ports usually have the same certificate.
@@ -106,7 +106,7 @@ impl Notices {
     }
 
     /// Logs each notice when it appears, and then once a day. Runs until its task is cancelled.
-    pub async fn log(&self) {
+    pub async fn log_periodically(&self) {
         let mut logged: BTreeMap<Notice, i64> = BTreeMap::new();
         loop {
             let (notices, now_ms) = (self.all(), clock::wall_ms());
@@ -116,7 +116,7 @@ impl Notices {
                     .get(&notice)
                     .is_none_or(|at_ms| now_ms - at_ms >= RELOG_INTERVAL_MS);
                 if is_due {
-                    tracing::warn!("{}", notice.sentence);
+                    tracing::warn!("{}", notice.message);
                     logged.insert(notice, now_ms);
                 }
             }
@@ -128,12 +128,12 @@ impl Notices {
         let mut notices = Vec::new();
         for (files, failure) in self.tls.iter().flat_map(|tls| tls.failures()) {
             notices.push(Notice {
-                sentence: format!(
+                message: format!(
                     "failed to reload {files}, so the previously loaded version stays in use: {failure}. Corrected \
                      files are reloaded within 10 s"
                 ),
                 is_problem: true,
-                is_of_node: true,
+                is_node_specific: true,
             });
         }
         let in_use: Vec<ActiveCertificate> = self
@@ -160,16 +160,16 @@ impl Notices {
     fn api_token_notices(&self, now_ms: i64) -> Vec<Notice> {
         let tokens = self.access.accounts.api_tokens().into_iter();
         let notice = |token: ListedApiToken| {
-            let (ends, _) = describe_expiry(token.validity(), now_ms)?;
+            let (ends, _) = describe_expiry(token.validity_period(), now_ms)?;
             Some(Notice {
-                sentence: format!(
+                message: format!(
                     "API token {} {ends}: create a replacement if it is still needed, then revoke it \
                      (docs/guides/api-tokens.md)",
                     token.name
                 ),
                 // Not treated as a problem: many tokens expire because they are no longer needed.
                 is_problem: false,
-                is_of_node: false,
+                is_node_specific: false,
             })
         };
         tokens.filter_map(notice).collect()
@@ -177,20 +177,20 @@ impl Notices {
 
     fn peer_notices(&self) -> Vec<Notice> {
         let mut notices = Vec::new();
-        let mut add = |sentence| {
+        let mut add = |message| {
             notices.push(Notice {
-                sentence,
+                message,
                 is_problem: false,
-                is_of_node: true,
+                is_node_specific: true,
             });
         };
         let peers = self.transport.peers();
-        for (id, why) in peers
+        for (id, reason) in peers
             .iter()
-            .filter_map(|peer| Some((peer.id, peer.clear_text.as_ref()?)))
+            .filter_map(|peer| Some((peer.id, peer.plaintext_reason.as_ref()?)))
         {
             add(format!(
-                "connections to node {id} are unencrypted, although both nodes have a certificate ({why}): once all \
+                "connections to node {id} are unencrypted, although both nodes have a certificate ({reason}): once all \
                  nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each"
             ));
         }
@@ -230,7 +230,7 @@ impl Notices {
             (&names::CERTIFICATE_NOTICE, Validity::warning_start_ms),
         ];
         for (family, time) in times {
-            page.header(family);
+            page.add_header(family);
             for (one, place) in &in_use {
                 let Some(validity) = one.certificate.validity else {
                     continue;
@@ -251,7 +251,7 @@ impl Notices {
                 page.add_number(family, &labels, time(validity) as f64 / 1_000.0);
             }
         }
-        page.header(&names::CERTIFICATE_UNUSABLE);
+        page.add_header(&names::CERTIFICATE_UNUSABLE);
         for tls in &self.tls {
             let unusable = !tls.failures().is_empty();
             page.add_integer(
@@ -265,12 +265,12 @@ impl Notices {
             (&names::API_TOKEN_EXPIRES, times[0].1),
             (&names::API_TOKEN_NOTICE, times[1].1),
         ] {
-            page.header(family);
+            page.add_header(family);
             for token in &tokens {
                 page.add_number(
                     family,
                     &[("name", &token.name)],
-                    time(token.validity()) as f64 / 1_000.0,
+                    time(token.validity_period()) as f64 / 1_000.0,
                 );
             }
         }
@@ -293,9 +293,9 @@ fn certificate_notice(one: &ActiveCertificate, has_authority: bool, now_ms: i64)
         }
     };
     Some(Notice {
-        sentence: format!("certificate {subject} in {file} {ends}: {next_step}"),
+        message: format!("certificate {subject} in {file} {ends}: {next_step}"),
         is_problem: has_ended && !(one.is_authority && has_authority),
-        is_of_node: true,
+        is_node_specific: true,
     })
 }
 

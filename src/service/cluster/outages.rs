@@ -78,8 +78,8 @@ impl Cluster {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let status = self.log.consensus().status();
             let members = status.raft.configuration.members.keys().map(|id| id.0).collect();
-            self.silences
-                .record(&members, &self.others.connected_member_ids(), clock::wall_ms());
+            self.outages
+                .record(&members, &self.peers.connected_member_ids(), clock::wall_ms());
         }
     }
 }

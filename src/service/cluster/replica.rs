@@ -3,7 +3,7 @@
 use raft::{DiskSpaceLevel, Index, NodeId};
 
 use super::Cluster;
-use crate::service::base::readiness::staleness::{Detector, Observation};
+use crate::service::base::readiness::staleness::{StalenessDetector, Observation};
 use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::cluster::ReplicaState;
@@ -12,7 +12,7 @@ use engine::metrics::{Page, names};
 /// Tracks the replica state: holds the staleness detector and the last logged state.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaMonitor {
-    detector: Detector,
+    detector: StalenessDetector,
     logged: Option<ReplicaState>,
 }
 

@@ -28,9 +28,9 @@ const RETRY_PERIOD: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct ServerList {
     /// `host:port` of this node; `None` if it is not configured, in which case no server list is served.
-    own: Option<String>,
+    local_address: Option<String>,
     /// Addresses of the other members, at most one per member.
-    others: Mutex<Vec<ClientAddress>>,
+    peer_addresses: Mutex<Vec<ClientAddress>>,
 }
 
 /// The client-facing address that a member has reported.
@@ -51,20 +51,20 @@ impl ClientAddress {
 }
 
 impl ServerList {
-    /// Creates the server list. `own` is the configured client-facing address of this node.
-    pub fn new(own: Option<String>) -> ServerList {
+    /// Creates the server list. `local_address` is the configured client-facing address of this node.
+    pub fn new(local_address: Option<String>) -> ServerList {
         ServerList {
-            own,
-            others: Mutex::default(),
+            local_address,
+            peer_addresses: Mutex::default(),
         }
     }
 
     /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
     /// gaps.
-    fn merge_response(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
+    fn merge_response(&self, from: &Member, response: Vec<ClientAddress>, others: &[Member]) {
         let mut known = self.lock_peer_addresses();
         known.retain(|old| others.iter().any(|member| old.belongs_to_member(member)));
-        for new in answer {
+        for new in response {
             let Some(member) = others.iter().find(|member| new.belongs_to_member(member)) else {
                 continue;
             };
@@ -78,7 +78,7 @@ impl ServerList {
 
     /// A poisoned lock is ignored: no code can panic while it is held.
     fn lock_peer_addresses(&self) -> MutexGuard<'_, Vec<ClientAddress>> {
-        self.others.lock().unwrap_or_else(PoisonError::into_inner)
+        self.peer_addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -89,7 +89,7 @@ impl Cluster {
     /// # Errors
     /// The addresses of a majority are not known. SDKs then keep their list.
     pub fn server_list(&self) -> Result<Option<Vec<String>>> {
-        if self.server_list.own.is_none() {
+        if self.server_list.local_address.is_none() {
             return Ok(None);
         }
         let (known, status) = (self.client_addresses(), self.log.consensus().status());
@@ -118,14 +118,14 @@ impl Cluster {
         known.push(ClientAddress {
             node: status.identity.id.0,
             incarnation: status.identity.incarnation.0,
-            address: self.server_list.own.clone(),
+            address: self.server_list.local_address.clone(),
         });
         known
     }
 
     /// Queries members for their addresses when they connect, and periodically. Runs until its task is cancelled.
     pub async fn poll_client_addresses(&self) {
-        if self.server_list.own.is_none() {
+        if self.server_list.local_address.is_none() {
             return;
         }
         let (mut connected, mut waited_for) = (BTreeSet::new(), BTreeSet::new());
@@ -137,7 +137,7 @@ impl Cluster {
                 .filter(|member| member.id != status.identity.id)
                 .cloned()
                 .collect();
-            let mut living = self.others.connected_member_ids();
+            let mut living = self.peers.connected_member_ids();
             living.retain(|id| others.iter().any(|member| member.id.0 == *id));
             let now = clock::now();
             if living != connected {
@@ -150,14 +150,14 @@ impl Cluster {
             }
             if !waited_for.is_empty() {
                 let is_asked = |member: &Member| waited_for.contains(&member.id.0);
-                let answers = self
-                    .others
+                let responses = self
+                    .peers
                     .query_selected(&PeerQuery::ClientAddresses {}, is_asked)
                     .await;
-                for (member, answer) in answers {
-                    if let Some(answer) = answer {
+                for (member, response) in responses {
+                    if let Some(response) = response {
                         waited_for.remove(&member.id.0);
-                        self.server_list.merge_response(&member, answer, &others);
+                        self.server_list.merge_response(&member, response, &others);
                     }
                 }
             }

@@ -99,8 +99,8 @@ impl Trends {
     }
 }
 
-fn push_bounded(points: &mut VecDeque<Point>, point: Point, most: usize) {
-    if points.len() == most {
+fn push_bounded(points: &mut VecDeque<Point>, point: Point, max: usize) {
+    if points.len() == max {
         points.pop_front();
     }
     points.push_back(point);
@@ -138,10 +138,10 @@ impl Cluster {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn sample_trends(&self) {
-        let mut before = self.totals();
+        let mut before = self.counter_totals();
         loop {
             tokio::time::sleep(SAMPLE_INTERVAL).await;
-            let now = self.totals();
+            let now = self.counter_totals();
             let seconds = SAMPLE_INTERVAL.as_secs_f64();
             let rate = |now: u64, before: u64| now.saturating_sub(before) as f64 / seconds;
             self.trends.add(Point {
@@ -159,7 +159,7 @@ impl Cluster {
         }
     }
 
-    fn totals(&self) -> CounterTotals {
+    fn counter_totals(&self) -> CounterTotals {
         CounterTotals {
             http: self.metrics.http.total_requests(),
             grpc: self.metrics.grpc.total_requests(),
@@ -177,7 +177,7 @@ impl Cluster {
             node: here,
             points: Some(self.trends.points(day)),
         }];
-        let others = self.others.query::<Vec<Point>>(&PeerQuery::Trends { day }).await;
+        let others = self.peers.query::<Vec<Point>>(&PeerQuery::Trends { day }).await;
         all.extend(others.into_iter().map(|(member, points)| NodeTrend {
             node: member.id.0,
             points,

@@ -49,7 +49,7 @@ pub(super) fn inject_listen_bug(
         return;
     }
     for entry in entries {
-        let current = watcher.as_client(|client| truth.md5(&entry.key, client));
-        entry.seen = current.map_or(ClientConfigVersion::Nothing, ClientConfigVersion::Md5);
+        let current = watcher.with_client_properties(|client| truth.md5(&entry.key, client));
+        entry.seen = current.map_or(ClientConfigVersion::Absent, ClientConfigVersion::Md5);
     }
 }

@@ -71,7 +71,7 @@ impl DeliveryStatus {
     /// Adds the details that the clients of this node report about themselves.
     pub(in crate::service) fn describe_clients(&mut self, clients: &Clients) {
         let ids: HashSet<&str> = self.clients.iter().map(|client| &*client.id).collect();
-        let known = clients.filtered(&|id, _| ids.contains(id));
+        let known = clients.list_filtered(&|id, _| ids.contains(id));
         let known: HashMap<_, _> = known.into_iter().map(|one| (one.id.clone(), one)).collect();
         for client in &mut self.clients {
             let Some(one) = known.get(&client.id) else {
@@ -106,7 +106,7 @@ impl ConfigListenerReports {
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
         };
-        let others: Vec<usize> = self.others.query_connected(&question).await;
+        let others: Vec<usize> = self.peers.query_connected(&question).await;
         self.notify_outdated_locally(key) + others.into_iter().sum::<usize>()
     }
 
@@ -115,7 +115,7 @@ impl ConfigListenerReports {
         let formal = self.state.get(key).map(|entry| entry.md5);
         let grays = self.state.gray_versions(key);
         self.push.notify_again(key, |watcher, seen| {
-            let gray = watcher.as_client(|client| grays.select(client).map(|gray| gray.md5));
+            let gray = watcher.with_client_properties(|client| grays.select(client).map(|gray| gray.md5));
             !seen.is_up_to_date(gray.or(formal))
         })
     }
@@ -140,8 +140,8 @@ impl ConfigListenerReports {
             data_id: key.data_id().to_owned(),
             newest,
         };
-        for (member, answer) in self.others.query::<DeliveryStatus>(&question).await {
-            let Some(there) = answer else {
+        for (member, response) in self.peers.query::<DeliveryStatus>(&question).await {
+            let Some(there) = response else {
                 all.silent.push(member.id.0);
                 continue;
             };
@@ -166,7 +166,7 @@ impl ConfigListenerReports {
             .listening_clients(key)
             .into_iter()
             .map(|(watcher, seen)| {
-                let gray = watcher.as_client(|client| grays.select(client).cloned());
+                let gray = watcher.with_client_properties(|client| grays.select(client).cloned());
                 let variant = gray.map(|gray| gray.name.to_string()).unwrap_or_default();
                 let wanted = newest.get(&variant).and_then(|md5| Md5::from_hex(md5));
                 ListeningClient {

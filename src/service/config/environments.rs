@@ -44,7 +44,7 @@ impl EnvironmentRow {
         let empty = self.cells.iter().filter(|cell| cell.is_none()).count();
         if empty > self.unreadable.len() {
             ContentComparison::Missing
-        } else if self.differs() {
+        } else if self.has_different_content() {
             ContentComparison::Differs
         } else if empty > 0 {
             ContentComparison::Unknown
@@ -54,14 +54,14 @@ impl EnvironmentRow {
     }
 
     /// Whether the content differs between the namespaces that have the config.
-    pub fn differs(&self) -> bool {
+    pub fn has_different_content(&self) -> bool {
         let mut texts = self.cells.iter().flatten().map(|entry| entry.md5);
         let first = texts.next();
         texts.any(|md5| Some(md5) != first)
     }
 
     /// The config in the first namespace that has it.
-    pub fn first(&self) -> Option<&Arc<Entry>> {
+    pub fn first_config(&self) -> Option<&Arc<Entry>> {
         self.cells.iter().flatten().next()
     }
 }
@@ -72,7 +72,7 @@ pub struct EnvironmentFilter {
     /// Substring of the Data ID or the group.
     pub name: SearchPattern,
     /// Include only configs with this result; `None` for all.
-    pub agreement: Option<ContentComparison>,
+    pub comparison: Option<ContentComparison>,
     /// Whether a config that is missing from a namespace also counts as different if its remaining contents differ.
     pub is_overlapping: bool,
     /// Whether to exclude the configs that store MCP servers and agents.
@@ -126,7 +126,7 @@ impl Configs {
         for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
             let row = build_environment_row(places, namespaces);
             let is = |one: ContentComparison| match one {
-                ContentComparison::Differs if wanted.is_overlapping => row.differs(),
+                ContentComparison::Differs if wanted.is_overlapping => row.has_different_content(),
                 ContentComparison::Unequal => matches!(
                     row.comparison(),
                     ContentComparison::Differs | ContentComparison::Missing
@@ -138,7 +138,7 @@ impl Configs {
             same += usize::from(is(ContentComparison::Same));
             differing += usize::from(is(ContentComparison::Differs));
             missing += usize::from(is(ContentComparison::Missing));
-            if wanted.agreement.is_none_or(is) {
+            if wanted.comparison.is_none_or(is) {
                 shown.push(row);
             }
         }

@@ -22,7 +22,7 @@ const PRUNE_THRESHOLD_MIN: usize = 64;
 
 /// Search criteria. Empty strings match all configs.
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct ConfigSearchQuery {
     /// Substring of the Data ID, the group or the application.
     pub name: SearchPattern,
     /// Substring of the content.
@@ -60,7 +60,7 @@ impl Order {
 
 /// A search result.
 #[derive(Clone, Debug)]
-pub struct Hit {
+pub struct ConfigSearchHit {
     /// The config.
     pub entry: Arc<Entry>,
     /// The user who made the last change.
@@ -68,7 +68,7 @@ pub struct Hit {
     /// The first line that contains the search text.
     pub line: Option<Line>,
     /// Number of gray versions.
-    pub variants: usize,
+    pub gray_count: usize,
 }
 
 /// A line of content, or the part of a long line around a match.
@@ -79,7 +79,7 @@ pub struct Line {
     text: String,
 }
 
-impl Search {
+impl ConfigSearchQuery {
     fn matches(&self, entry: &Entry) -> bool {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
@@ -101,10 +101,10 @@ impl Configs {
     pub fn find_configs(
         &self,
         namespaces: &[NamespaceId],
-        search: &Search,
+        search: &ConfigSearchQuery,
         page: PageRequest,
         visible: &VisibilityFilter,
-    ) -> Result<Page<Hit>> {
+    ) -> Result<Page<ConfigSearchHit>> {
         let order = |one: &Arc<Entry>, other: &Arc<Entry>| search.order.compare(one, other);
         let wanted = page.offset().saturating_add(page.size);
         let (mut found, mut total) = (Vec::new(), 0);
@@ -128,17 +128,17 @@ impl Configs {
         }
         found.sort_unstable_by(order);
         let shown = found.into_iter().skip(page.offset()).take(page.size);
-        let hits: Result<Vec<Hit>> = shown
+        let hits: Result<Vec<ConfigSearchHit>> = shown
             .map(|entry| self.build_search_hit(entry, &search.content))
             .collect();
         Ok(Page::new(page, total, hits?))
     }
 
-    fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<Hit> {
+    fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<ConfigSearchHit> {
         let detail = self.detail(&entry.key)?;
-        Ok(Hit {
+        Ok(ConfigSearchHit {
             line: first_matching_line(&entry.content, looked_for),
-            variants: self.state.gray_versions(&entry.key).as_slice().len(),
+            gray_count: self.state.gray_versions(&entry.key).as_slice().len(),
             entry,
             user: detail.map(|detail| detail.user).unwrap_or_default(),
         })

@@ -13,11 +13,11 @@ const HISTORY_BATCH_SIZE: usize = 100;
 
 /// Earlier versions of configs.
 #[derive(Debug)]
-pub struct Histories {
+pub struct ConfigHistoryReader {
     pub(super) state: Arc<Reader>,
 }
 
-impl Histories {
+impl ConfigHistoryReader {
     /// A page of a config's history, newest first. Reads from storage.
     ///
     /// # Errors

@@ -177,12 +177,12 @@ impl ConfigStateSource for Configs {
     }
 
     fn moment(&self) -> ReadPoint {
-        self.freshness.now()
+        self.read_index.read_point()
     }
 
     async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
         let round = |ends| self.log.consensus().read_index(ends);
-        self.freshness.wait_for_read_index(since, deadline, round).await
+        self.read_index.wait_for_read_index(since, deadline, round).await
     }
 }
 
@@ -253,7 +253,7 @@ async fn wait_for_changes(
         tokio::select! {
             biased;
             () = &mut stop => return Ok(Vec::new()),
-            due = watch.watcher().wait_for_changes() => (which, since) = (due.which, Some(due.since)),
+            due = watch.watcher().wait_for_changes() => (which, since) = (due.selection, Some(due.since)),
             () = tokio::time::sleep_until(deadline) => return Ok(Vec::new()),
             () = tokio::time::sleep(PERMISSION_CHECK_INTERVAL), if !withheld.is_empty() => {
                 which = ItemSelection::Some(std::mem::take(&mut withheld));

@@ -35,7 +35,7 @@ pub(in crate::service) struct ListenedConfigReport {
 pub struct ConfigListenerReports {
     pub(super) state: Arc<Reader>,
     pub(super) push: Arc<ConfigPush>,
-    pub(super) others: PeerQuerier,
+    pub(super) peers: PeerQuerier,
 }
 
 impl ConfigListenerReports {
@@ -57,8 +57,8 @@ impl ConfigListenerReports {
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
         };
-        let others = self.others.query::<Md5ByAddress>(&question).await;
-        let others = others.into_iter().filter_map(|(_, answer)| answer);
+        let others = self.peers.query::<Md5ByAddress>(&question).await;
+        let others = others.into_iter().filter_map(|(_, response)| response);
         let mut all: BTreeMap<_, _> = others
             .flatten()
             .map(|(ip, md5)| (ip, ClientConfigVersion::parse(&md5)))
@@ -70,8 +70,8 @@ impl ConfigListenerReports {
     /// Configs that clients with this address listen to on all nodes, with the versions that they have.
     pub async fn cluster_listened_configs(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
         let question = PeerQuery::Listened { ip: ip.to_owned() };
-        let others = self.others.query::<Vec<ListenedConfigReport>>(&question).await;
-        let others = others.into_iter().filter_map(|(_, answer)| answer);
+        let others = self.peers.query::<Vec<ListenedConfigReport>>(&question).await;
+        let others = others.into_iter().filter_map(|(_, response)| response);
         let mut all: BTreeMap<_, _> = others.flatten().map(|one| one.to_key_and_version()).collect();
         all.extend(self.local_listened_configs(ip));
         all
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn listener_report_round_trips() {
         for (namespace, seen) in [
-            ("", ClientConfigVersion::Nothing),
+            ("", ClientConfigVersion::Absent),
             ("dev", ClientConfigVersion::Md5(Md5::of(b"x"))),
             ("dev", ClientConfigVersion::Other),
         ] {
@@ -136,7 +136,7 @@ mod tests {
             let bytes = serde_json::to_vec(&listened).expect("JSON");
             let back: ListenedConfigReport = serde_json::from_slice(&bytes).expect("JSON");
             let shown = if seen == ClientConfigVersion::Other {
-                ClientConfigVersion::Nothing
+                ClientConfigVersion::Absent
             } else {
                 seen
             };

@@ -120,8 +120,8 @@ impl ConfigListenerReports {
             kind: kind.to_owned(),
             expression: expression.to_owned(),
         };
-        for (_, answer) in self.others.query::<GrayRuleMatches>(&question).await {
-            let there = answer.unwrap_or_default();
+        for (_, response) in self.peers.query::<GrayRuleMatches>(&question).await {
+            let there = response.unwrap_or_default();
             all.listening += there.listening;
             all.reached += there.reached;
             all.addresses.extend(there.addresses);
@@ -150,7 +150,7 @@ impl ConfigListenerReports {
             expression: expression.into(),
             priority: LABEL_PRIORITY,
         };
-        rule.check().map_err(crate::service::release::gray_error)?;
+        rule.check().map_err(crate::service::release::gray_rejection_error)?;
         let (listening, addresses) = self.push.listeners_matching_gray_rule(key, &rule);
         Ok(GrayRuleMatches {
             listening,

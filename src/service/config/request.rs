@@ -69,7 +69,7 @@ pub struct NewConfig<'a> {
     /// Publishes a beta version for these addresses; takes precedence over `tag`.
     pub beta_ips: Option<&'a str>,
     /// Publishes a gray version with a name and a rule; takes precedence over `tag` and `beta_ips`.
-    pub gray: Option<NewGray<'a>>,
+    pub gray: Option<NewGrayVersion<'a>>,
     /// MD5 that the stored content must have, if there is one. A value that is not an MD5 matches no stored content.
     pub cas_md5: Option<&'a str>,
     /// Name of the application; `None` keeps the stored one.
@@ -163,7 +163,7 @@ impl<'a> NewConfig<'a> {
 
 /// A gray version as sent by a client.
 #[derive(Clone, Copy, Debug)]
-pub struct NewGray<'a> {
+pub struct NewGrayVersion<'a> {
     /// Name of the gray version, unique within the config.
     pub name: &'a str,
     /// `beta`, `tag`, `label` or `tagv2`.
@@ -176,7 +176,7 @@ pub struct NewGray<'a> {
     pub priority: i32,
 }
 
-impl NewGray<'_> {
+impl NewGrayVersion<'_> {
     pub(super) fn version_selector(&self) -> VersionSelector {
         let kind = RuleKind::from_name(self.kind);
         let version = match kind {

@@ -15,7 +15,7 @@ impl Configs {
     /// The caller is missing a permission, or the namespace is invalid.
     pub fn select_by_ids(
         &self,
-        rights: &CallerPermissions,
+        permissions: &CallerPermissions,
         ids: &[ConfigId],
         namespace: Option<&str>,
         action: Action,
@@ -36,14 +36,14 @@ impl Configs {
                 continue;
             }
             if let Some(key) = &key {
-                rights.check_permission(&Resource::config(key), action)?;
+                permissions.check_permission(&Resource::config(key), action)?;
                 found = true;
             }
             kept.push(*id);
         }
         if !found && namespace.is_some() {
             // Require read permission; otherwise any authenticated user could find out which IDs a namespace has.
-            rights.visibility_filter(Kind::Config, namespace.as_ref())?;
+            permissions.visibility_filter(Kind::Config, namespace.as_ref())?;
         }
         Ok(kept)
     }

@@ -65,7 +65,7 @@ pub struct ImportTarget {
 impl ImportTarget {
     /// ID of the release, once a config has been written.
     pub async fn release_id(&self) -> Option<u64> {
-        self.caller.routing.series.as_ref()?.id().await
+        self.caller.release_options.multi_part.as_ref()?.id().await
     }
 }
 
@@ -255,7 +255,7 @@ impl Configs {
                 let found = CopyOperation::Clone
                     .skipped_kinds()
                     .filter(|(kind, _)| counts.get(kind) > Some(&0));
-                named.extend(found.map(|(kind, why)| format!("{}: {why}", kind.name())));
+                named.extend(found.map(|(kind, reason)| format!("{}: {reason}", kind.name())));
             }
             Ok(named.into_iter().collect())
         });
@@ -308,7 +308,7 @@ impl Configs {
     ) {
         let written = some.map(|(about, item)| async move {
             let came = match item {
-                Ok(item) => self.write_one(item, target).await,
+                Ok(item) => self.import_one_config(item, target).await,
                 Err(reason) => ItemOutcome::Refused(reason),
             };
             (about, came)
@@ -340,7 +340,7 @@ impl Configs {
         }
     }
 
-    async fn write_one(&self, (about, content): ConfigWithContent, target: &ImportTarget) -> ItemOutcome {
+    async fn import_one_config(&self, (about, content): ConfigWithContent, target: &ImportTarget) -> ItemOutcome {
         let old = self.state.get(&target_key(&about, target));
         if target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
@@ -370,11 +370,11 @@ impl Configs {
             Ok(publication) => publication,
             Err(error) => return ItemOutcome::Refused(error.to_string()),
         };
-        let routing = &target.caller.routing;
+        let routing = &target.caller.release_options;
         if routing.proposal.is_some() {
             return ItemOutcome::Proposed(
                 publication,
-                old.map_or(StepPrecondition::Nothing, |old| {
+                old.map_or(StepPrecondition::Absent, |old| {
                     StepPrecondition::Content(old.md5)
                 }),
             );

@@ -141,7 +141,7 @@ impl Configs {
             subjects.is_empty()
                 && self
                     .releases
-                    .check_permission(caller, entry, caller.routing.required_action())
+                    .check_permission(caller, entry, caller.release_options.required_action())
                     .is_ok()
         })
     }
@@ -182,7 +182,7 @@ impl Configs {
         let read = self.state.for_each_change(namespace, |row| {
             newer.retain(|next| next.key == row.key);
             let next = newer
-                .extract_if(.., |next| next.variant.gray_name() == row.variant.gray_name())
+                .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
                 .last();
             if !has_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
                 newer.push(row);
@@ -194,7 +194,7 @@ impl Configs {
                     .check_permission(
                         caller,
                         Resource::config(&row.key),
-                        caller.routing.required_action(),
+                        caller.release_options.required_action(),
                     )
                     .is_ok();
             let uses = if is_own { &mut times } else { &mut of_others };
@@ -232,7 +232,7 @@ impl Configs {
             if ids.first().is_none_or(|oldest| row.id.index() < *oldest) {
                 return ControlFlow::Break(());
             }
-            let version = (row.key.clone(), row.variant.gray_name().to_owned());
+            let version = (row.key.clone(), row.version.gray_name().to_owned());
             let changed = found.entry(version).or_insert(VersionChanges {
                 first: None,
                 next: None,
@@ -258,7 +258,7 @@ impl Configs {
     /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
     fn is_noop_publish(&self, row: &ConfigHistoryRow, next: Option<&ConfigHistoryRow>) -> bool {
         let is_same = |next: &ConfigHistoryRow| {
-            (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
+            (next.md5, &next.attributes, &next.version) == (row.md5, &row.attributes, &row.version)
         };
         row.operation == Operation::Update
             && next.map_or_else(|| self.matches_state_before_change(row), is_same)
@@ -267,7 +267,7 @@ impl Configs {
     /// Whether a version is currently the same as before this change.
     fn matches_state_before_change(&self, change: &ConfigHistoryRow) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
-        let is_same = match &change.variant {
+        let is_same = match &change.version {
             VersionSelector::Formal => self
                 .state
                 .get(key)
@@ -294,7 +294,7 @@ impl Configs {
             "{}/{}: {}; nothing was changed",
             key.group(),
             key.data_id(),
-            BatchStepError::Unexpected
+            BatchStepError::PreconditionFailed
         )))
     }
 
@@ -306,13 +306,13 @@ impl Configs {
         release: &mut Release,
     ) -> Result<UndoEffect> {
         let key = &change.key;
-        let now = match &change.variant {
+        let now = match &change.version {
             VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
             VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
         };
-        let expected = now.map_or(StepPrecondition::Nothing, StepPrecondition::Content);
+        let expected = now.map_or(StepPrecondition::Absent, StepPrecondition::Content);
         if change.operation == Operation::Insert {
-            let removal = self.removal_step(key.clone(), &change.variant, caller);
+            let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);
             return Ok(UndoEffect::Remove);
         }
@@ -322,7 +322,7 @@ impl Configs {
             NewConfig::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
             caller,
         );
-        publication.publish.variant = change.variant.clone();
+        publication.publish.version = change.version.clone();
         release.publish(publication, expected);
         Ok(if now.is_some() {
             UndoEffect::Change

@@ -20,7 +20,7 @@
 //! 5. *No notification is sent during a listen request or shortly after its response.* SDKs would lose it. When the
 //!    response arrives, the Go SDK (2.3.5) marks all configs of the request as up to date, and does not compare them
 //!    for minutes. The Python SDK (2.0, 3.2) does the same for a config that it reads because of the response.
-//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`Reminders`]), because the Go SDK
+//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`RenotifySchedule`]), because the Go SDK
 //!    may take longer to process a large response than notifications are held back. A client refreshes by listening to
 //!    the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
@@ -46,7 +46,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics;
 use engine::push::{
-    ConfigPush, ConfigWatcher, ItemSelection, MarkedItems, Outbox, PushFailureAction, Reminders,
+    ConfigPush, ConfigWatcher, ItemSelection, MarkedItems, Outbox, PushFailureAction, RenotifySchedule,
     RunningPushes, Slot, TooManyWatches, Watch,
 };
 
@@ -86,15 +86,15 @@ pub struct ConfigWatch {
     inner: Mutex<ConfigWatchState>,
     listens: watch::Sender<ListenActivity>,
     /// True if the client ignores the response to a listen request for a single config.
-    looks_away: bool,
+    ignores_listen_response: bool,
     /// Set if the client may listen to configs that it has not reported yet.
-    silence: Option<UnreportedListens>,
+    unreported: Option<UnreportedListens>,
 }
 
 /// Listen requests of a connection.
 #[derive(Debug, Default)]
 struct ListenActivity {
-    under_way: usize,
+    in_flight: usize,
     /// When the last request ended.
     ended: Option<Instant>,
 }
@@ -105,7 +105,7 @@ struct ListenGuard<'a>(&'a ConfigWatch);
 impl Drop for ListenGuard<'_> {
     fn drop(&mut self) {
         self.0.listens.send_modify(|listens| {
-            listens.under_way -= 1;
+            listens.in_flight -= 1;
             listens.ended = Some(clock::now());
         });
     }
@@ -124,7 +124,7 @@ struct ConfigWatchState {
     withheld: HashMap<ConfigKey, WithheldConfig>,
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
-    asked: Option<ReadPoint>,
+    read_point: Option<ReadPoint>,
     /// The namespace ID as the client sent it in its most recently listened config.
     spelling: Arc<ClientNamespaceSpelling>,
 }
@@ -138,7 +138,7 @@ struct WatchedConfig {
     /// True if the client was notified since its last listen request, in which case its current version is unknown.
     was_notified: bool,
     /// True if the client was notified and has neither listened to the config again nor read it since.
-    owes_look: bool,
+    is_refresh_pending: bool,
 }
 
 /// Sends notifications to a client.
@@ -171,7 +171,7 @@ pub struct ClientUnresponsive;
 impl Configs {
     /// Registers a connection without watches. Dropping the result removes all its watches.
     pub fn open_watch(&self, who: &ListenerInfo<'_>) -> ConfigWatch {
-        ConfigWatch::new(&self.push, who, self.freshness.now())
+        ConfigWatch::new(&self.push, who, self.read_index.read_point())
     }
 
     /// Adds watches to a connection, or updates the versions that it has. Returns the configs that differ from these
@@ -192,11 +192,11 @@ impl Configs {
         let deadline = clock::now() + LISTEN_TIMEOUT.min(self.log.write_timeout());
         watch.watcher.set_tag(tag);
         bugs::inject_listen_bug(self, &watch.watcher, &mut entries);
-        let answer = listen(self, watch, entries, deadline).await;
-        if let Err(Error::Overloaded(_)) = answer {
+        let response = listen(self, watch, entries, deadline).await;
+        if let Err(Error::Overloaded(_)) = response {
             self.push.metrics.refused.fetch_add(1, Relaxed);
         }
-        answer
+        response
     }
 
     /// Sends notifications to a connection as long as it exists.
@@ -216,7 +216,7 @@ impl ConfigWatch {
     /// from another node that is ahead of this one.
     fn new(push: &Arc<ConfigPush>, who: &ListenerInfo<'_>, came: ReadPoint) -> ConfigWatch {
         let watch = push.register_client(who.id, who.ip, who.tag, who.labels.cloned());
-        let silence = UnreportedListens::for_client(who, push);
+        let unreported = UnreportedListens::for_client(who, push);
         ConfigWatch {
             watcher: Arc::clone(watch.watcher()),
             inner: Mutex::new(ConfigWatchState {
@@ -224,26 +224,26 @@ impl ConfigWatch {
                 by_key: BTreeMap::new(),
                 watched: Vec::new(),
                 withheld: HashMap::new(),
-                asked: silence.is_some().then_some(came),
+                read_point: unreported.is_some().then_some(came),
                 spelling: Arc::new(ClientNamespaceSpelling::Absent),
             }),
             listens: watch::Sender::default(),
-            looks_away: who.ignores_listen_response(),
-            silence,
+            ignores_listen_response: who.ignores_listen_response(),
+            unreported,
         }
     }
 
     fn begin_listen(&self) -> ListenGuard<'_> {
-        self.listens.send_modify(|listens| listens.under_way += 1);
+        self.listens.send_modify(|listens| listens.in_flight += 1);
         ListenGuard(self)
     }
 
     /// Waits until all listen requests have completed and the client has had time to handle the last response.
-    async fn wait_for_listens(&self) {
+    async fn wait_for_listen_requests(&self) {
         let deadline = clock::now() + NOTIFICATION_DELAY_MAX;
         let mut listens = self.listens.subscribe();
         loop {
-            let quiet = listens.wait_for(|listens| listens.under_way == 0);
+            let quiet = listens.wait_for(|listens| listens.in_flight == 0);
             // An error means a timeout: the channel cannot close, because `self` holds its sender.
             let Ok(Ok(last)) = tokio::time::timeout_at(deadline, quiet)
                 .await
@@ -279,8 +279,8 @@ impl ConfigWatch {
         let Some(watched) = inner.watched_mut(key) else {
             return false;
         };
-        watched.owes_look = false;
-        watched.was_notified || self.looks_away
+        watched.is_refresh_pending = false;
+        watched.was_notified || self.ignores_listen_response
     }
 
     /// Records that the client has received this version of a config.
@@ -294,7 +294,7 @@ impl ConfigWatch {
     fn is_refresh_pending(&self, key: &ConfigKey) -> bool {
         self.lock_state()
             .watched_mut(key)
-            .is_some_and(|watched| watched.owes_look)
+            .is_some_and(|watched| watched.is_refresh_pending)
     }
 
     /// The configs that the connection listens to.
@@ -314,10 +314,10 @@ impl ConfigWatch {
 
     /// Also sends a notification if the client may ignore the response that reports the change.
     fn notify_if_response_ignored(&self, key: &ConfigKey) {
-        if self.looks_away
+        if self.ignores_listen_response
             && let Some(slot) = self.lock_state().by_key.get(key).copied()
         {
-            self.watcher.mark(slot, clock::now());
+            self.watcher.mark_changed(slot, clock::now());
         }
     }
 
@@ -330,7 +330,7 @@ impl ConfigWatch {
         let mut inner = self.lock_state();
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
-            None => self.silence.as_ref()?.namespace_spelling(key)?,
+            None => self.unreported.as_ref()?.namespace_spelling(key)?,
         };
         Some(pusher.send_notification(ConfigNotification { key, namespace }))
     }
@@ -366,7 +366,7 @@ impl ConfigWatchState {
                 if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
                     watched.spelling = Arc::clone(&self.spelling);
                     watched.was_notified = false;
-                    watched.owes_look = false;
+                    watched.is_refresh_pending = false;
                     // All watches of a config share its name in memory.
                     entry.key = watched.key.clone();
                 }
@@ -388,14 +388,14 @@ impl ConfigWatchState {
                         key: entry.key.clone(),
                         spelling: Arc::clone(&self.spelling),
                         was_notified: false,
-                        owes_look: false,
+                        is_refresh_pending: false,
                     });
                 }
                 true
             }
         };
         if is_news {
-            self.asked = self.asked.max(Some(asked));
+            self.read_point = self.read_point.max(Some(asked));
         }
         Ok(())
     }
@@ -410,7 +410,7 @@ impl ConfigWatchState {
         let now = self
             .watch
             .watcher()
-            .as_client(|client| truth.md5(&entry.key, client));
+            .with_client_properties(|client| truth.md5(&entry.key, client));
         entry.seen.is_up_to_date(now)
     }
 
@@ -435,7 +435,7 @@ impl ConfigWatchState {
     fn mark_notified(&mut self, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
         watched.was_notified = true;
-        watched.owes_look = true;
+        watched.is_refresh_pending = true;
         Some(watched.key.clone())
     }
 
@@ -448,13 +448,13 @@ impl ConfigWatchState {
                 .client_version(Slot(slot))
                 .unwrap_or(ClientConfigVersion::Other);
             let watcher = self.watch.watcher();
-            let now = watcher.as_client(|client| truth.md5(&watched.key, client));
+            let now = watcher.with_client_properties(|client| truth.md5(&watched.key, client));
             if seen.is_up_to_date(now) {
                 return None;
             }
         }
         watched.was_notified = true;
-        watched.owes_look = true;
+        watched.is_refresh_pending = true;
         Some(watched.key.clone())
     }
 }
@@ -480,7 +480,7 @@ async fn listen(
     if let [only] = &*entries {
         watch.notify_if_response_ignored(&only.key);
     }
-    let asked = watch.lock_state().asked.unwrap_or(asked);
+    let asked = watch.lock_state().read_point.unwrap_or(asked);
     truth.caught_up(asked, deadline).await?;
     // Changes that were applied in the meantime are included. Their notifications are redundant but harmless.
     let mut changed = Vec::new();
@@ -531,20 +531,20 @@ async fn deliver_notifications(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     pusher: &impl ConfigPusher,
-    metrics: &metrics::Push,
-    pushes: &metrics::Pushes,
+    metrics: &metrics::ConfigPushMetrics,
+    pushes: &metrics::PushOutcomeCounters,
 ) -> ClientUnresponsive {
-    let (mut outbox, mut under_way) = (Outbox::default(), RunningPushes::default());
-    let mut reminders = Reminders::default();
+    let (mut outbox, mut in_flight) = (Outbox::default(), RunningPushes::default());
+    let mut reminders = RenotifySchedule::default();
     let mut guesses = watch
-        .silence
+        .unreported
         .as_ref()
         .and_then(UnreportedListens::take_speculative_changes);
     loop {
-        while let Some((key, since)) = outbox.take() {
+        while let Some((key, since)) = outbox.take_next_push() {
             match watch.send_notification(&key, pusher) {
                 Some(push) => {
-                    under_way.add(key, push);
+                    in_flight.add(key, push);
                     metrics
                         .delay
                         .observe(clock::now().saturating_duration_since(since));
@@ -553,28 +553,28 @@ async fn deliver_notifications(
                 None => outbox.cancel_sent_push(&key),
             }
         }
-        pushes.retried.fetch_add(outbox.take_retries(), Relaxed);
+        pushes.retried.fetch_add(outbox.take_retry_count(), Relaxed);
         let (rest_ends, reminds_at) = (outbox.next_deadline(), reminders.next_deadline());
         tokio::select! {
             due = watch.watcher.wait_for_changes() => {
-                watch.wait_for_listens().await;
+                watch.wait_for_listen_requests().await;
                 wait_for_read_index(truth, watch).await;
                 enqueue_changes(truth, watch, due, &mut outbox, &mut reminders).await;
             }
             mut changed = SpeculativeChanges::next(&mut guesses) => {
                 changed.retain(|key| pusher.may_notify(key));
-                watch.wait_for_listens().await;
+                watch.wait_for_listen_requests().await;
                 wait_for_read_index(truth, watch).await;
                 enqueue_speculative(watch, changed, &mut outbox);
             }
-            ended = under_way.next_completed() => for (key, taken) in ended {
+            ended = in_flight.next_completed() => for (key, taken) in ended {
                 if taken {
                     outbox.on_ack(&key);
                     reminders.on_ack(&key, clock::now());
                 } else if !watch.lock_state().by_key.contains_key(&key) {
                     outbox.cancel_sent_push(&key);
                 } else if outbox.on_failure(&key, clock::now()) == PushFailureAction::GiveUp {
-                    pushes.given_up.fetch_add(1, Relaxed);
+                    pushes.abandoned.fetch_add(1, Relaxed);
                     return ClientUnresponsive;
                 }
             },
@@ -582,7 +582,7 @@ async fn deliver_notifications(
                 outbox.release_due_retries(clock::now());
             }
             () = tokio::time::sleep_until(reminds_at.unwrap_or_else(clock::now)), if reminds_at.is_some() => {
-                watch.wait_for_listens().await;
+                watch.wait_for_listen_requests().await;
                 pushes.retried.fetch_add(send_due_reminder(watch, &mut outbox, &mut reminders), Relaxed);
             }
         }
@@ -593,10 +593,10 @@ async fn deliver_notifications(
 fn send_due_reminder(
     watch: &ConfigWatch,
     outbox: &mut Outbox<ConfigKey>,
-    reminders: &mut Reminders<ConfigKey>,
+    reminders: &mut RenotifySchedule<ConfigKey>,
 ) -> u64 {
     let now = clock::now();
-    while let Some(key) = reminders.take(now) {
+    while let Some(key) = reminders.take_due(now) {
         if watch.is_refresh_pending(&key) {
             outbox.mark_pending(key, now);
             reminders.throttle(now);
@@ -610,13 +610,13 @@ fn send_due_reminder(
 /// Waits until this node is at least as up to date as every version that the client has reported.
 async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch) {
     loop {
-        let Some(asked) = watch.lock_state().asked else {
+        let Some(asked) = watch.lock_state().read_point else {
             return;
         };
         let deadline = clock::now() + READ_INDEX_TIMEOUT;
         match truth.caught_up(asked, deadline).await {
             // If another listen request has reported a newer version in the meantime, the loop continues.
-            Ok(()) if watch.lock_state().asked == Some(asked) => return,
+            Ok(()) if watch.lock_state().read_point == Some(asked) => return,
             Ok(()) => {}
             Err(_not_now) => tokio::time::sleep(READ_INDEX_BACKOFF).await,
         }
@@ -629,9 +629,9 @@ async fn enqueue_changes(
     watch: &ConfigWatch,
     due: MarkedItems<Slot>,
     outbox: &mut Outbox<ConfigKey>,
-    reminders: &mut Reminders<ConfigKey>,
+    reminders: &mut RenotifySchedule<ConfigKey>,
 ) {
-    match due.which {
+    match due.selection {
         ItemSelection::Some(slots) => {
             let mut inner = watch.lock_state();
             for slot in slots {

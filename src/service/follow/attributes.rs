@@ -10,7 +10,7 @@ use domain::model::{ConfigKey, Md5};
 impl SyncWorker {
     /// Copies the attributes of each config whose content is equal on both sides.
     pub(super) async fn copy_attributes(&self, client: &mut Client) -> Result<()> {
-        let state = &self.parts.configs.state;
+        let state = &self.services.configs.state;
         for id in &self.task.namespaces {
             for listed in client.configs_with_attributes(id.as_public_str()).await? {
                 let key = ConfigKey::new(id, &listed.group, &listed.data_id);

@@ -89,7 +89,7 @@ impl SyncWorker {
 
     fn report_differences(&self, differences: &DifferenceTracker<CheckTarget>) {
         let lasting = differences.persistent_differences().take(NAMES_MAX);
-        let lines: Vec<String> = lasting.map(|(about, why)| format!("{about}: {why}")).collect();
+        let lines: Vec<String> = lasting.map(|(about, reason)| format!("{about}: {reason}")).collect();
         let mut report = self.report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
             tracing::warn!("clients of the remote registry receive different data: {new}");
@@ -152,7 +152,7 @@ impl SyncWorker {
     fn next_config_batch(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
         let (namespaces, mut keys) = (self.lock_sync_state().namespaces.clone(), BTreeSet::new());
         for namespace in &namespaces {
-            self.parts.configs.state.for_each_key(namespace, |key| {
+            self.services.configs.state.for_each_key(namespace, |key| {
                 let is_next = last.as_ref().is_none_or(|last| key > last);
                 if is_next && (keys.len() < CONFIGS_PER_CHECK_MAX || keys.last().is_some_and(|end| key < end))
                 {
@@ -205,7 +205,7 @@ impl SyncWorker {
             .map(|one| (instance_endpoint(&one), self.parse_remote_instance(one).0))
             .collect();
         let ours = self
-            .parts
+            .services
             .registry
             .view(service, &Filter::default())?
             .hosts
@@ -240,18 +240,18 @@ impl SyncWorker {
         let is_on_both_sides = |at: &_| here.clients.contains_key(at) && here.copies.contains_key(at);
         let found = describe_difference(&theirs, &ours, is_on_both_sides);
         let cause = self.lock_sync_state().failure_of_service(service);
-        Ok(found.map(|why| cause.map_or_else(|| why.clone(), |cause| format!("{why}, because {cause}"))))
+        Ok(found.map(|reason| cause.map_or_else(|| reason.clone(), |cause| format!("{reason}, because {cause}"))))
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
         let theirs = client.consume_config(config_name_parts(key)).await?;
-        let ours = self.parts.configs.state.get(key).map(|entry| entry.md5);
-        let why = match (theirs, ours) {
-            (ConsumedConfig::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
-            (ConsumedConfig::Text(_), None) => "served only by the remote registry",
+        let ours = self.services.configs.state.get(key).map(|entry| entry.md5);
+        let reason = match (theirs, ours) {
+            (ConsumedConfig::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
+            (ConsumedConfig::Content(_), None) => "served only by the remote registry",
             (ConsumedConfig::Missing, Some(_)) if !self.task.is_read_only => "served only by this cluster",
             _ => return Ok(None),
         };
-        Ok(Some(why.to_owned()))
+        Ok(Some(reason.to_owned()))
     }
 }

@@ -59,9 +59,9 @@ impl SyncWorker {
             // The marker config may have been deleted, so write it again.
             None => claim_registry(client, self.cluster_id()).await,
             Some(other) => {
-                let why = format!("cluster {other} has taken over the sync, so this cluster has paused it");
+                let reason = format!("cluster {other} has taken over the sync, so this cluster has paused it");
                 self.report().displaced_by = other;
-                self.pause(why).await
+                self.pause(reason).await
             }
         }
     }
@@ -86,20 +86,20 @@ impl SyncWorker {
             return Ok(());
         }
         self.report().kept.restored = Some(RestoredSite { site: id, confirmed });
-        let why = "the remote cluster is not the one that was synced before, so sync is paused";
-        self.pause(why.to_owned()).await
+        let reason = "the remote cluster is not the one that was synced before, so sync is paused";
+        self.pause(reason.to_owned()).await
     }
 
     /// Stores the report with the reason, and pauses the sync.
-    async fn pause(&self, why: String) -> Result<()> {
+    async fn pause(&self, reason: String) -> Result<()> {
         let reporting = self.reporting.lock().await;
         self.store_report(&self.current_report()).await?;
         drop(reporting);
-        tracing::warn!(url = %self.task.public_url(), "paused sync with the remote registry: {why}");
-        self.parts
+        tracing::warn!(url = %self.task.public_url(), "paused sync with the remote registry: {reason}");
+        self.services
             .follow
             .set_phase(SyncPhase::Paused, &Caller::registry_sync())
             .await?;
-        Err(SyncError::NeedsOperator(why))
+        Err(SyncError::NeedsOperator(reason))
     }
 }

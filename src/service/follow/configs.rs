@@ -90,10 +90,10 @@ impl SyncedKind for RemoteConfigs {
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
-        let is_removing = tools.follower.report().config_removals.waiting > 0;
+        let is_removing = tools.worker.report().config_removals.waiting > 0;
         Ok(PollResult {
             changed,
-            due: tools.follower.lock_sync_state().failed_configs().collect(),
+            due: tools.worker.lock_sync_state().failed_configs().collect(),
             wants_list,
             is_removing,
         })
@@ -114,8 +114,8 @@ impl SyncedKind for RemoteConfigs {
         tools: &mut SyncContext<ConfigKey>,
         scope: ComparisonScope<ConfigKey>,
     ) -> Result<()> {
-        let follower = &tools.follower;
-        let (notes, work) = follower.differences(self, scope);
+        let follower = &tools.worker;
+        let (notes, work) = follower.plan_config_sync(self, scope);
         follower.record_synced_configs(notes).await?;
         let mut copied = Vec::new();
         for (client, part) in tools.pool.distribute_work(&work, WORKERS) {
@@ -168,7 +168,7 @@ impl SyncWorker {
 
     /// Names of all configs that either side has, or that were equal before.
     pub(super) fn all_configs(&self, theirs: &RemoteConfigs) -> Vec<ConfigKey> {
-        let state = &self.parts.configs.state;
+        let state = &self.services.configs.state;
         let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();
         for namespace in theirs.namespaces() {
             state.for_each_key(&namespace, |key| {
@@ -185,12 +185,12 @@ impl SyncWorker {
     }
 
     /// Compares both sides. Returns the sync records to store or delete, and the configs to copy or remove.
-    fn differences(
+    fn plan_config_sync(
         &self,
         theirs: &RemoteConfigs,
         scope: ComparisonScope<ConfigKey>,
     ) -> (ConfigSyncRecordChanges, Vec<ConfigSyncStep>) {
-        let state = &self.parts.configs.state;
+        let state = &self.services.configs.state;
         let pair = |key: &ConfigKey| (theirs.md5(key), state.get(key).map(|entry| entry.md5));
         let (confirmed, mut keys) = match scope {
             ComparisonScope::Listed(confirmed) => (Some(confirmed), self.all_configs(theirs)),
@@ -210,20 +210,20 @@ impl SyncWorker {
             let known = memory.configs.get(&key).copied();
             match self.task.next_sync_step(pair.0, pair.1, known) {
                 SyncStep::Nothing => memory.record_config_synced(&key),
-                SyncStep::Agree(agreed) => {
+                SyncStep::MarkInSync(agreed) => {
                     memory.record_config_synced(&key);
                     notes.push((key, Some((agreed, None))));
                 }
-                SyncStep::Forget => notes.push((key, None)),
-                SyncStep::OnlyHere => memory.record_config_failure(
+                SyncStep::DeleteRecord => notes.push((key, None)),
+                SyncStep::LocalOnly => memory.record_config_failure(
                     key,
                     pair,
                     &SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()),
                 ),
-                SyncStep::RemoveFrom(Side::Theirs) => gone_here.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::RemoveFrom(Side::Ours) => gone_there.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::CopyTo(_) | SyncStep::Settle(_) if memory.is_in_retry_backoff(&key, pair) => {}
-                step @ (SyncStep::CopyTo(_) | SyncStep::Settle(_)) => work.push((key, step, pair)),
+                SyncStep::RemoveFrom(Side::Remote) => gone_here.push((key, RemovalEffect::LeavesOthers)),
+                SyncStep::RemoveFrom(Side::Local) => gone_there.push((key, RemovalEffect::LeavesOthers)),
+                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_) if memory.is_in_retry_backoff(&key, pair) => {}
+                step @ (SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)) => work.push((key, step, pair)),
             }
         }
         let failed: Vec<ConfigKey> = memory.failed_configs().collect();
@@ -235,7 +235,7 @@ impl SyncWorker {
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();
         let mut removing = PendingRemovals::default();
-        for (side, gone) in [(Side::Theirs, gone_here), (Side::Ours, gone_there)] {
+        for (side, gone) in [(Side::Remote, gone_here), (Side::Local, gone_there)] {
             let judged = memory
                 .config_removals
                 .side_mut(side)
@@ -257,7 +257,7 @@ impl SyncWorker {
             let note = note.map(|(agreed, lost)| SyncRecord::for_current_task(agreed, lost));
             (SyncKey::Config(key.clone()), note)
         });
-        self.parts.follow.update_sync_records(stored.collect()).await?;
+        self.services.follow.update_sync_records(stored.collect()).await?;
         let mut memory = self.lock_sync_state();
         for (key, note) in notes {
             match note {

@@ -10,7 +10,7 @@ use super::progress::SyncLoopKind;
 use super::sync_state::Md5Pair;
 use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
-use crate::service::config::{NewConfig, NewGray, RawConfigName};
+use crate::service::config::{NewConfig, NewGrayVersion, RawConfigName};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::VersionSelector;
 use domain::follow::Side;
@@ -29,11 +29,11 @@ const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
 /// Outcome of copying a config.
 enum CopyOutcome {
     /// The config was changed concurrently; the next comparison handles it.
-    Later,
+    Deferred,
     /// Both sides are equal. Includes the MD5 of any content that was overwritten in a conflict.
     Equal(BaseMd5s, Option<Md5>),
     /// The config was deleted.
-    Gone,
+    Deleted,
 }
 
 impl SyncWorker {
@@ -50,9 +50,9 @@ impl SyncWorker {
                 let done = isolate_failure(self.copy_config(client, key, *step, *pair).await)?;
                 self.record_progress(SyncLoopKind::Configs);
                 match done {
-                    Ok(CopyOutcome::Later) => {}
+                    Ok(CopyOutcome::Deferred) => {}
                     Ok(CopyOutcome::Equal(agreed, lost)) => notes.push((key.clone(), Some((agreed, lost)))),
-                    Ok(CopyOutcome::Gone) => notes.push((key.clone(), None)),
+                    Ok(CopyOutcome::Deleted) => notes.push((key.clone(), None)),
                     Err(error) => {
                         self.lock_sync_state()
                             .record_config_failure(key.clone(), *pair, &error);
@@ -62,7 +62,7 @@ impl SyncWorker {
                 self.lock_sync_state().record_config_synced(key);
             }
             let there = notes.iter();
-            now_there.extend(there.map(|(key, note)| (key.clone(), note.map(|(agreed, _)| agreed.theirs))));
+            now_there.extend(there.map(|(key, note)| (key.clone(), note.map(|(agreed, _)| agreed.remote))));
             self.record_synced_configs(notes).await?;
             self.report_equal_config_count();
         }
@@ -83,58 +83,58 @@ impl SyncWorker {
         {
             return self.merge_application_lists(client, key, pair).await;
         }
-        if let (SyncStep::Settle(_), Some(ours)) = (step, pair.1)
+        if let (SyncStep::ResolveConflict(_), Some(local)) = (step, pair.1)
             && client::is_cipher_data_id(key.data_id())
             && let Some(there) = client.config(config_name_parts(key)).await?
-            && there.has_md5(&ours.to_string())
+            && there.has_md5(&local.to_string())
         {
             // One side has the content encrypted, and the other has the same content in plain text.
-            let theirs = Md5::from_hex(&there.md5).unwrap_or(ours);
-            return Ok(CopyOutcome::Equal(BaseMd5s { theirs, ours }, None));
+            let remote = Md5::from_hex(&there.md5).unwrap_or(local);
+            return Ok(CopyOutcome::Equal(BaseMd5s { remote, local }, None));
         }
         // If a change wins over a deletion, record the MD5 of the deleted content as the losing side of the
         // conflict.
         let base = self.lock_sync_state().configs.get(key).copied();
         let deleted = base
             .filter(|_| is_conflict(step, pair.0, pair.1, base))
-            .map(|base| base.ours);
+            .map(|base| base.local);
         match step {
-            SyncStep::CopyTo(Side::Ours) => self.copy_to_local(client, key, pair, deleted).await,
-            SyncStep::CopyTo(Side::Theirs) => self.copy_to_remote(client, key, pair, deleted).await,
+            SyncStep::CopyTo(Side::Local) => self.copy_to_local(client, key, pair, deleted).await,
+            SyncStep::CopyTo(Side::Remote) => self.copy_to_remote(client, key, pair, deleted).await,
             // The remote content replaces the local one, which remains in the history.
-            SyncStep::Settle(Side::Theirs) => self.copy_to_local(client, key, pair, pair.1).await,
-            SyncStep::Settle(Side::Ours) => {
+            SyncStep::ResolveConflict(Side::Remote) => self.copy_to_local(client, key, pair, pair.1).await,
+            SyncStep::ResolveConflict(Side::Local) => {
                 self.save_overwritten_content(client, key).await?;
                 self.copy_to_remote(client, key, pair, pair.0).await
             }
-            SyncStep::RemoveFrom(Side::Ours) => {
-                let now = self.parts.configs.state.get(key).map(|entry| entry.md5);
+            SyncStep::RemoveFrom(Side::Local) => {
+                let now = self.services.configs.state.get(key).map(|entry| entry.md5);
                 if now != pair.1 {
-                    return Ok(CopyOutcome::Later);
+                    return Ok(CopyOutcome::Deferred);
                 }
                 // A paginated list can miss a config while others are being deleted.
                 let there = client.config(config_name_parts(key)).await?;
                 if there.is_some() {
-                    return Ok(CopyOutcome::Later);
+                    return Ok(CopyOutcome::Deferred);
                 }
                 let caller = Caller::registry_sync();
                 let removed = self
-                    .parts
+                    .services
                     .configs
                     .remove(key.clone(), VersionSelector::Formal, &caller);
                 removed.await?;
-                Ok(CopyOutcome::Gone)
+                Ok(CopyOutcome::Deleted)
             }
-            SyncStep::RemoveFrom(Side::Theirs) => {
+            SyncStep::RemoveFrom(Side::Remote) => {
                 let there = client.config(config_name_parts(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
-                    return Ok(CopyOutcome::Later);
+                    return Ok(CopyOutcome::Deferred);
                 }
                 client.delete_config(config_name_parts(key)).await?;
-                Ok(CopyOutcome::Gone)
+                Ok(CopyOutcome::Deleted)
             }
-            SyncStep::Nothing | SyncStep::Agree(_) | SyncStep::Forget | SyncStep::OnlyHere => {
-                Ok(CopyOutcome::Later)
+            SyncStep::Nothing | SyncStep::MarkInSync(_) | SyncStep::DeleteRecord | SyncStep::LocalOnly => {
+                Ok(CopyOutcome::Deferred)
             }
         }
     }
@@ -147,7 +147,7 @@ impl SyncWorker {
         lost: Option<Md5>,
     ) -> Result<CopyOutcome> {
         let Some(there) = self.read_config(client, key, ours).await? else {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         };
         let md5 = Md5::of(there.content.as_bytes());
         if ours != Some(md5)
@@ -155,10 +155,10 @@ impl SyncWorker {
                 .publish_local(key, there.content, &there.attributes, ours)
                 .await?
         {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         }
-        let theirs = Md5::from_hex(&there.md5).unwrap_or(md5);
-        Ok(CopyOutcome::Equal(BaseMd5s { theirs, ours: md5 }, lost))
+        let remote = Md5::from_hex(&there.md5).unwrap_or(md5);
+        Ok(CopyOutcome::Equal(BaseMd5s { remote, local: md5 }, lost))
     }
 
     /// Reads a remote config in the form in which it may be stored locally. Content that Nacos has decrypted is read
@@ -195,7 +195,7 @@ impl SyncWorker {
             message: Some(&message),
             ..NewConfig::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
         };
-        let configs = &self.parts.configs;
+        let configs = &self.services.configs;
         let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
         match configs
             .publish(publication.mark_as_imported(), &Caller::registry_sync())
@@ -214,23 +214,23 @@ impl SyncWorker {
         (theirs, _): Md5Pair,
         lost: Option<Md5>,
     ) -> Result<CopyOutcome> {
-        let (state, wanted) = (Arc::clone(&self.parts.configs.state), key.clone());
+        let (state, wanted) = (Arc::clone(&self.services.configs.state), key.clone());
         let here = tokio::task::spawn_blocking(move || state.config_with_author(&wanted)).await;
         let here = here??;
         let Some(here) = here else {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         };
         let entry = &here.entry;
         let content = String::from_utf8_lossy(&entry.content);
         let attributes = Attributes::from(&*entry.attributes);
         if !publish_remote(client, key, &content, &attributes, theirs).await? {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         }
         let md5 = entry.md5;
         Ok(CopyOutcome::Equal(
             BaseMd5s {
-                theirs: md5,
-                ours: md5,
+                remote: md5,
+                local: md5,
             },
             lost,
         ))
@@ -244,9 +244,9 @@ impl SyncWorker {
         pair: Md5Pair,
     ) -> Result<CopyOutcome> {
         let there = client.config(config_name_parts(key)).await?;
-        let here = self.parts.configs.state.get(key);
+        let here = self.services.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         };
         let ours = String::from_utf8_lossy(&here.content);
         let both = merge_application_lists(&there.content, &ours);
@@ -255,18 +255,18 @@ impl SyncWorker {
                 .publish_local(key, both.clone(), &there.attributes, pair.1)
                 .await?
         {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         }
         if there.content != both
             && !publish_remote(client, key, &both, &there.attributes, Md5::from_hex(&there.md5)).await?
         {
-            return Ok(CopyOutcome::Later);
+            return Ok(CopyOutcome::Deferred);
         }
         let md5 = Md5::of(both.as_bytes());
         Ok(CopyOutcome::Equal(
             BaseMd5s {
-                theirs: md5,
-                ours: md5,
+                remote: md5,
+                local: md5,
             },
             None,
         ))
@@ -282,7 +282,7 @@ impl SyncWorker {
         let message = format!("{CONFLICT_REASON_PREFIX}{}", self.task.public_url());
         let new = NewConfig {
             message: Some(&message),
-            gray: Some(NewGray {
+            gray: Some(NewGrayVersion {
                 name: OVERWRITTEN_GRAY_NAME,
                 kind: "beta",
                 version: "",
@@ -295,7 +295,7 @@ impl SyncWorker {
                 &attributes,
             )
         };
-        let configs = &self.parts.configs;
+        let configs = &self.services.configs;
         let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
         configs
             .publish(publication.mark_as_imported(), &Caller::registry_sync())

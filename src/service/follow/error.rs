@@ -11,10 +11,10 @@ use engine::error::Error;
 pub(super) enum SyncError {
     /// The remote registry does not respond. A retry may succeed later or on another remote node.
     #[error("{0}")]
-    Silent(String),
+    Unreachable(String),
     /// A transient error; a retry may succeed.
     #[error("{0}")]
-    TryAgain(String),
+    Transient(String),
     /// A permanent error that requires operator action.
     #[error("{0}")]
     NeedsOperator(String),
@@ -26,7 +26,7 @@ impl SyncError {
     /// The backoff before the next attempt. Servers rate-limit failed logins.
     pub(super) fn backoff(&self) -> Duration {
         match self {
-            SyncError::Silent(_) | SyncError::TryAgain(_) => Duration::from_millis(500),
+            SyncError::Unreachable(_) | SyncError::Transient(_) => Duration::from_millis(500),
             SyncError::NeedsOperator(_) => Duration::from_secs(3),
         }
     }
@@ -36,7 +36,7 @@ impl SyncError {
 /// error, because the other items would fail as well.
 pub(super) fn isolate_failure<T>(done: Result<T>) -> Result<Result<T>> {
     match done {
-        Err(silent @ SyncError::Silent(_)) => Err(silent),
+        Err(silent @ SyncError::Unreachable(_)) => Err(silent),
         done => Ok(done),
     }
 }
@@ -44,10 +44,10 @@ pub(super) fn isolate_failure<T>(done: Result<T>) -> Result<Result<T>> {
 impl From<ClientError> for SyncError {
     fn from(error: ClientError) -> SyncError {
         match error {
-            ClientError::Unreachable(why) => SyncError::Silent(why),
-            ClientError::NotAllowed(why) => SyncError::NeedsOperator(why),
-            ClientError::NotFound(why) | ClientError::Conflict(why) | ClientError::Refused(why) => {
-                SyncError::TryAgain(why)
+            ClientError::Unreachable(reason) => SyncError::Unreachable(reason),
+            ClientError::NotAllowed(reason) => SyncError::NeedsOperator(reason),
+            ClientError::NotFound(reason) | ClientError::Conflict(reason) | ClientError::Refused(reason) => {
+                SyncError::Transient(reason)
             }
         }
     }
@@ -56,7 +56,7 @@ impl From<ClientError> for SyncError {
 impl From<Error> for SyncError {
     fn from(error: Error) -> SyncError {
         match error.is_retryable() || matches!(error, Error::Indeterminate(_) | Error::NotFound(_)) {
-            true => SyncError::TryAgain(error.to_string()),
+            true => SyncError::Transient(error.to_string()),
             false => SyncError::NeedsOperator(error.to_string()),
         }
     }
@@ -64,13 +64,13 @@ impl From<Error> for SyncError {
 
 impl From<ReadError> for SyncError {
     fn from(error: ReadError) -> SyncError {
-        SyncError::TryAgain(error.to_string())
+        SyncError::Transient(error.to_string())
     }
 }
 
 impl From<tokio::task::JoinError> for SyncError {
     fn from(error: tokio::task::JoinError) -> SyncError {
-        SyncError::TryAgain(error.to_string())
+        SyncError::Transient(error.to_string())
     }
 }
 

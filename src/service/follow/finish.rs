@@ -55,7 +55,7 @@ impl RegistrySync {
     /// There is no task, or the remote registry does not respond.
     pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
         let Some((task, _)) = self.task_and_report()? else {
-            return Err(Error::NotFound(SyncEditRejection::Nothing.to_string()));
+            return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
         };
         // A remote site keeps serving its own clients after the sync ends, so they are not listed.
         if task.is_read_only {
@@ -95,11 +95,11 @@ impl RegistrySync {
             .chain(&standstill)
             .chain(&paused)
         {
-            let (what, why) = line.split_once(": ").unwrap_or(("", line));
+            let (what, reason) = line.split_once(": ").unwrap_or(("", line));
             found.push(RemainingClient {
                 service: what.to_owned(),
                 kind: "difference",
-                who: why.to_owned(),
+                who: reason.to_owned(),
             });
         }
         Ok(found)
@@ -148,14 +148,14 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
     let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
     let found = services
         .chunks(share)
-        .map(|part| subscribers(client.clone(), part));
+        .map(|part| list_remote_subscribers(client.clone(), part));
     let found = try_join_all(found).await?.into_iter().flatten();
     users.extend(found.filter(|user| !followers.contains(&user.who)));
     add_connected_clients(client, &mut users).await?;
     Ok(users.into_iter().collect())
 }
 
-async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<RemainingClient>> {
+async fn list_remote_subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<RemainingClient>> {
     let mut users = Vec::new();
     for service in services {
         let id = service.namespace_id();
@@ -225,7 +225,7 @@ impl SyncWorker {
     /// Removes the synced instances on both sides and deletes the task. Retries until it succeeds.
     pub(super) async fn finish_sync(self: &Arc<Self>) {
         while let Err(error) = self.try_finish_sync().await {
-            self.record_failure(SyncLoopKind::Ending, &error);
+            self.record_failure(SyncLoopKind::Finish, &error);
             sleep(error.backoff()).await;
         }
         tracing::info!(url = %self.task.public_url(), "finished sync with the remote registry");
@@ -241,7 +241,7 @@ impl SyncWorker {
             tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
         }
         self.remove_synced_instances(&self.list_local_services()).await?;
-        let follow = &self.parts.follow;
+        let follow = &self.services.follow;
         let mut notes = follow.stored_sync_records().await?;
         notes.retain(|about, note| self.task.uses_record(about, *note));
         if follow.supports_sync_base() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
@@ -260,10 +260,10 @@ impl SyncWorker {
     ) -> Result<()> {
         sleep(LIST_VISIBILITY_DELAY).await;
         let mut tools = SyncContext::new(Arc::clone(self));
-        list_namespaces(&self.parts, &self.task, &mut tools).await?;
+        list_namespaces(&self.services, &self.task, &mut tools).await?;
         for (key, md5) in RemoteConfigs::list(&mut tools).await?.configs() {
             if self
-                .parts
+                .services
                 .configs
                 .state
                 .get(key)
@@ -303,7 +303,7 @@ impl SyncWorker {
     /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything that is
     /// newer locally.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        if self.task.is_read_only || !self.parts.follow.supports_sync_base() {
+        if self.task.is_read_only || !self.services.follow.supports_sync_base() {
             return notes.into_keys().map(|about| (about, None)).collect();
         }
         let shared = self.report().kept.namespaces.clone();
@@ -350,8 +350,8 @@ impl SyncWorker {
                 .unwrap_or_default();
             let mut plan = known.compare(ServiceSyncSnapshot {
                 now_ms: self.now_ms(),
-                there: &there.unwrap_or_default(),
-                here: &LocalInstances::default(),
+                remote: &there.unwrap_or_default(),
+                local: &LocalInstances::default(),
                 rules: self.sync_rules(product),
             });
             plan.writes.retain(|write| write.target == WriteTarget::Copy);

@@ -22,7 +22,7 @@ impl SyncWorker {
         client: &mut Client,
         equal: &mut HashSet<LocalGrayVersion>,
     ) -> Result<()> {
-        let (state, mut failures, mut still) = (&self.parts.configs.state, Vec::new(), HashSet::new());
+        let (state, mut failures, mut still) = (&self.services.configs.state, Vec::new(), HashSet::new());
         for key in state.keys_with_gray_versions() {
             if !self.task.includes_namespace(&key.namespace_id()) {
                 continue;
@@ -30,7 +30,7 @@ impl SyncWorker {
             let theirs = client.list_gray_versions(config_name_parts(&key)).await?;
             for gray in state.gray_versions(&key).as_slice() {
                 let known = (key.clone(), gray.name.clone(), gray.md5);
-                let why = match theirs.iter().find(|there| there.name == *gray.name) {
+                let reason = match theirs.iter().find(|there| there.name == *gray.name) {
                     Some(there) if there.config.has_md5(gray.md5_hex.as_str()) => {
                         still.insert(known);
                         continue;
@@ -40,7 +40,7 @@ impl SyncWorker {
                         let (name, rule) = (gray.name.clone(), gray.rule.clone());
                         let (variant, caller) =
                             (VersionSelector::Gray { name, rule }, Caller::registry_sync());
-                        self.parts.configs.remove(key.clone(), variant, &caller).await?;
+                        self.services.configs.remove(key.clone(), variant, &caller).await?;
                         continue;
                     }
                     None => {
@@ -48,7 +48,7 @@ impl SyncWorker {
                     }
                 };
                 failures.push(format!(
-                    "gray version {} of {}: {why}",
+                    "gray version {} of {}: {reason}",
                     gray.name,
                     config_path(&key)
                 ));
@@ -56,7 +56,7 @@ impl SyncWorker {
         }
         *equal = still;
         self.lock_sync_state()
-            .set_failures(FailureCategory::Variants, failures);
+            .set_failures(FailureCategory::GrayVersions, failures);
         Ok(())
     }
 }

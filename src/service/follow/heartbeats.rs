@@ -30,7 +30,7 @@ impl SyncWorker {
         loop {
             let mut next = clock::now() + HEARTBEAT_INTERVAL;
             if let Err(error) = self.send_all_heartbeats(&mut pool).await {
-                self.record_failure(SyncLoopKind::Beats, &error);
+                self.record_failure(SyncLoopKind::Heartbeats, &error);
                 pool.handle_error(&error);
                 next = next.min(clock::now() + error.backoff());
             }
@@ -43,7 +43,7 @@ impl SyncWorker {
         let is_displaced = !self.report().displaced_by.is_empty();
         let copies: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
-            self.progress().clear_error(SyncLoopKind::Beats);
+            self.progress().clear_error(SyncLoopKind::Heartbeats);
             return Ok(());
         };
         pool.connect(&self.task).await?;
@@ -59,7 +59,7 @@ impl SyncWorker {
             sent.push(self.send_heartbeat_batch(client, product, part));
         }
         join_all(sent).await.into_iter().collect::<Result<()>>()?;
-        self.record_progress(SyncLoopKind::Beats);
+        self.record_progress(SyncLoopKind::Heartbeats);
         Ok(())
     }
 
@@ -87,7 +87,7 @@ impl SyncWorker {
         service: &ServiceKey,
         endpoint: &Endpoint,
     ) -> Result<()> {
-        let _beating = self.beating.read().await;
+        let _beating = self.heartbeat_lock.read().await;
         let known = {
             let memory = self.lock_sync_state();
             let copy = memory
@@ -98,7 +98,7 @@ impl SyncWorker {
             let Some(copy) = copy else { return Ok(()) };
             copy.cloned()
         };
-        let discovery = &self.parts.registry.discovery;
+        let discovery = &self.services.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
         // A synced instance must be removed when its source instance is gone, even while the sync is paused.
         let Some(seen) = seen.filter(|seen| !seen.is_copy) else {

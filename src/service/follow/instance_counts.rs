@@ -10,11 +10,11 @@ use domain::naming::LocalInstances;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct InstanceCounts {
     /// Number of instances that were synced from the remote registry.
-    pub(super) copies: u64,
+    pub(super) synced: u64,
     /// Number of instances that applications have registered in this cluster.
-    pub(super) here: u64,
+    pub(super) local: u64,
     /// Number of instances that applications have registered in the remote registry.
-    pub(super) there: u64,
+    pub(super) remote: u64,
     /// Number of local persistent instances.
     pub(super) persistent: u64,
 }
@@ -30,9 +30,9 @@ impl ServiceInstanceCounts {
     /// Recounts a service.
     pub(super) fn recount_service(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
         let now = InstanceCounts {
-            copies: ours.copies.len() as u64,
-            here: ours.clients.len() as u64,
-            there: plan.applications as u64,
+            synced: ours.copies.len() as u64,
+            local: ours.clients.len() as u64,
+            remote: plan.applications as u64,
             persistent: ours.persistent.len() as u64,
         };
         let before = match now == InstanceCounts::default() {
@@ -41,9 +41,9 @@ impl ServiceInstanceCounts {
         };
         let before = before.unwrap_or_default();
         let total = &mut self.total;
-        total.copies = total.copies + now.copies - before.copies;
-        total.here = total.here + now.here - before.here;
-        total.there = total.there + now.there - before.there;
+        total.synced = total.synced + now.synced - before.synced;
+        total.local = total.local + now.local - before.local;
+        total.remote = total.remote + now.remote - before.remote;
         total.persistent = total.persistent + now.persistent - before.persistent;
     }
 

@@ -29,7 +29,7 @@ pub(super) struct RemoteServices {
     pub(super) services: BTreeMap<ServiceKey, RemoteService>,
     /// The remote service count of each namespace at the time when the names were read.
     counts: HashMap<NamespaceId, u64>,
-    tallies: ServiceInstanceCounts,
+    instance_counts: ServiceInstanceCounts,
     /// Services that must be compared again, even if nothing changes.
     unfinished: BTreeSet<ServiceKey>,
     /// The services in `unfinished` that have pending removals. Removals are evaluated together, so these services are
@@ -61,13 +61,13 @@ impl SyncedKind for RemoteServices {
             // Count first, so that a service that is added during the listing changes a later count.
             let count = client.service_count(id.as_public_str()).await?;
             theirs.counts.insert(id.clone(), count);
-            let listed = tools.follower.list_remote_services(client, product, id).await?;
+            let listed = tools.worker.list_remote_services(client, product, id).await?;
             theirs.services.extend(listed);
         }
         theirs
             .services
             .values_mut()
-            .for_each(|there| there.contact = contact);
+            .for_each(|there| there.session_id = contact);
         Ok(theirs)
     }
 
@@ -104,7 +104,7 @@ impl SyncedKind for RemoteServices {
             let names = listed.map(|one| ServiceKey::new(id, &one.group, &one.name));
             changed.extend(names.filter(|name| !self.services.contains_key(name)));
         }
-        let (now_ms, memory) = (tools.follower.now_ms(), tools.follower.lock_sync_state());
+        let (now_ms, memory) = (tools.worker.now_ms(), tools.worker.lock_sync_state());
         let expects_news = |name: &&ServiceKey| {
             memory
                 .services
@@ -124,15 +124,15 @@ impl SyncedKind for RemoteServices {
 
     async fn read(&mut self, tools: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
         let product = tools.pool.product;
-        let (contact, mut asked) = (tools.watch.connection_epoch(product), Vec::new());
+        let (session_id, mut asked) = (tools.watch.connection_epoch(product), Vec::new());
         for (client, part) in tools.pool.distribute_work(names, WORKERS) {
-            asked.push(tools.follower.read_remote_services(client, product, part));
+            asked.push(tools.worker.read_remote_services(client, product, part));
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
         for (name, there) in names.iter().zip(read) {
             let Some(there) = there else { continue };
             self.services
-                .insert(name.clone(), RemoteService { contact, ..there });
+                .insert(name.clone(), RemoteService { session_id, ..there });
         }
         if !names.is_empty() {
             tools
@@ -147,10 +147,10 @@ impl SyncedKind for RemoteServices {
         tools: &mut SyncContext<ServiceKey>,
         scope: ComparisonScope<ServiceKey>,
     ) -> Result<()> {
-        let follower = Arc::clone(&tools.follower);
-        if follower.parts.registry.discovery.readiness() != Readiness::Ready {
-            let why = "this node has not loaded all instances yet";
-            return Err(SyncError::TryAgain(why.to_owned()));
+        let follower = Arc::clone(&tools.worker);
+        if follower.services.registry.discovery.readiness() != Readiness::Ready {
+            let reason = "this node has not loaded all instances yet";
+            return Err(SyncError::Transient(reason.to_owned()));
         }
         let is_followed = |name: &ServiceKey| tools.namespaces.contains(&name.namespace_id());
         let confirmed = match scope {
@@ -175,7 +175,7 @@ impl SyncedKind for RemoteServices {
                 for name in self.services.keys().chain(memory.services.keys()) {
                     ours.entry(name.clone()).or_default();
                 }
-                self.tallies = ServiceInstanceCounts::default();
+                self.instance_counts = ServiceInstanceCounts::default();
                 ours
             }
         };
@@ -185,14 +185,14 @@ impl SyncedKind for RemoteServices {
             self.services.entry(name.clone()).or_default();
             tools.watch.pending.add([name.clone()]);
         }
-        let total = self.tallies.total();
+        let total = self.instance_counts.total();
         let removing = follower
             .execute_plans(&mut tools.pool, plans, &ours, total, confirmed)
             .await?;
         let mut report = follower.report();
-        report.copies_here = total.copies;
-        report.registered_here = total.here;
-        report.registered_there = total.there;
+        report.copies_here = total.synced;
+        report.registered_here = total.local;
+        report.registered_there = total.remote;
         report.instance_removals = removing;
         Ok(())
     }
@@ -205,24 +205,24 @@ impl RemoteServices {
         tools: &SyncContext<ServiceKey>,
         ours: &BTreeMap<ServiceKey, LocalInstances>,
     ) -> Vec<(ServiceKey, SyncPlan)> {
-        let follower = &tools.follower;
+        let follower = &tools.worker;
         let rules = follower.sync_rules(tools.pool.product);
         let (now_ms, nothing, mut plans) = (follower.now_ms(), RemoteService::default(), Vec::new());
         let mut memory = follower.lock_sync_state();
-        for (name, here) in ours {
-            let there = self.services.get(name).unwrap_or(&nothing);
+        for (name, local) in ours {
+            let remote = self.services.get(name).unwrap_or(&nothing);
             let known = memory.services.entry(name.clone()).or_default();
             let plan = known.compare(ServiceSyncSnapshot {
                 now_ms,
-                there,
-                here,
+                remote,
+                local,
                 rules,
             });
             let is_unfinished = known.has_pending_work();
-            if known.is_empty() && there.is_empty() {
+            if known.is_empty() && remote.is_empty() {
                 memory.services.remove(name);
             }
-            let is_removing = !(plan.gone.is_empty() && plan.removed.is_empty());
+            let is_removing = !(plan.stale_copies.is_empty() && plan.removed.is_empty());
             for (set, is_in) in [
                 (&mut self.unfinished, is_unfinished),
                 (&mut self.removing, is_removing),
@@ -232,10 +232,10 @@ impl RemoteServices {
                     false => set.remove(name),
                 };
             }
-            if plan.refusal.is_some() || !is_unfinished {
-                memory.set_service_failure(name, plan.refusal.map(str::to_owned));
+            if plan.skip_reason.is_some() || !is_unfinished {
+                memory.set_service_failure(name, plan.skip_reason.map(str::to_owned));
             }
-            self.tallies.recount_service(name, here, &plan);
+            self.instance_counts.recount_service(name, local, &plan);
             if !plan.is_idle() {
                 plans.push((name.clone(), plan));
             }
@@ -249,9 +249,9 @@ impl SyncWorker {
     pub(super) fn sync_rules(&self, product: Product) -> SyncRules {
         SyncRules {
             is_read_only: self.task.is_read_only,
-            decides: self.task.decides,
+            conflict_winner: self.task.conflict_winner,
             keeps_edits: product.has_operator_overrides(),
-            copies_health: self.parts.registry.health_checks() == HealthChecks::Off,
+            copies_health: self.services.registry.health_checks() == HealthChecks::Off,
         }
     }
 }

@@ -86,7 +86,7 @@ async fn read_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncRepor
     let read = parts
         .follow
         .task_failures
-        .check_blocking(move || follow.task_and_report());
+        .run_blocking(move || follow.task_and_report());
     read.await.flatten()
 }
 
@@ -107,7 +107,7 @@ async fn wait_for_quorum_loss(parts: &SyncDependencies) {
 impl SyncWorker {
     /// Completes when the task has changed.
     async fn wait_for_task_change(&self) {
-        while read_task(&self.parts)
+        while read_task(&self.services)
             .await
             .is_none_or(|(task, _)| task == self.task)
         {
@@ -118,7 +118,7 @@ impl SyncWorker {
     async fn run_sync_loops(self: Arc<Self>) {
         match self.task.phase {
             SyncPhase::Running => {
-                let _recording = self.parts.follow.changes.start_recording();
+                let _recording = self.services.follow.changes.start_recording();
                 // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are
                 // cancelled with the parent task.
                 let mut tasks = JoinSet::new();

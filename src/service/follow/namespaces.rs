@@ -21,7 +21,7 @@ impl SyncWorker {
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
         let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();
         theirs.retain(|id, _| is_wanted(id));
-        let ours = self.parts.namespaces.all().into_iter();
+        let ours = self.services.namespaces.all().into_iter();
         let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
         ours.retain(|id, _| is_wanted(id));
         let created: BTreeSet<NamespaceId> = theirs.keys().chain(ours.keys()).cloned().collect();
@@ -29,7 +29,7 @@ impl SyncWorker {
         let (mut on_both, mut failures) = (BTreeSet::new(), Vec::new());
         for id in &created {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
-            let deleted = |why: &str| Err(SyncError::NeedsOperator(why.to_owned()));
+            let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
             let done = match (theirs.get(id), ours.get(id)) {
                 (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
                 (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
@@ -86,7 +86,7 @@ impl SyncWorker {
             }
             match client.config_count(id.as_public_str()).await {
                 // Nacos rejects every request for some IDs.
-                Err(ClientError::Refused(why)) => failures.push(format!("namespace {id}: {why}")),
+                Err(ClientError::Refused(reason)) => failures.push(format!("namespace {id}: {reason}")),
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.lock_sync_state().namespaces.extend([id]),
             }
@@ -103,7 +103,7 @@ impl SyncWorker {
         // The namespace list of Nacos 1 has no descriptions.
         let described = client.namespaces_with_descriptions().await?;
         let there = described.iter().find(|one| one.id == listed.id).unwrap_or(listed);
-        let (namespaces, caller) = (&self.parts.namespaces, Caller::registry_sync());
+        let (namespaces, caller) = (&self.services.namespaces, Caller::registry_sync());
         match namespaces
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
@@ -117,8 +117,8 @@ impl SyncWorker {
     /// The namespaces with local configs or services. Applications can use an implicit namespace, which was never
     /// created.
     pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
-        let mut used = self.parts.configs.state.config_namespaces();
-        let discovery = &self.parts.registry.discovery;
+        let mut used = self.services.configs.state.config_namespaces();
+        let discovery = &self.services.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));
         used
     }
@@ -135,9 +135,9 @@ impl SyncWorker {
             .namespaces
             .extend(found.ids.iter().map(|id| NamespaceId::new(id)));
         let gap = found
-            .gap
-            .map(|why| format!("namespaces that are in use but were never created: {why}"));
-        memory.set_failures(FailureCategory::Uncreated, Vec::from_iter(gap));
+            .incomplete_reason
+            .map(|reason| format!("namespaces that are in use but were never created: {reason}"));
+        memory.set_failures(FailureCategory::ImplicitNamespaces, Vec::from_iter(gap));
         Ok(())
     }
 }

@@ -17,7 +17,7 @@ const PENDING_MAX: usize = 20_000;
 /// Local changes. They are only recorded while this node runs the sync.
 #[derive(Debug, Default)]
 pub struct LocalChanges {
-    is_followed: AtomicBool,
+    is_recording: AtomicBool,
     pub(super) configs: PendingNames<ConfigKey>,
     pub(super) services: PendingNames<ServiceKey>,
 }
@@ -29,13 +29,13 @@ pub(super) struct RecordingGuard<'a>(&'a LocalChanges);
 impl LocalChanges {
     /// Begins to record changes.
     pub(super) fn start_recording(&self) -> RecordingGuard<'_> {
-        self.is_followed.store(true, Ordering::Release);
+        self.is_recording.store(true, Ordering::Release);
         RecordingGuard(self)
     }
 
     /// Records changes of the replicated state. Called on the applier's thread; never blocks.
     pub fn on_state_events(&self, events: &[Event]) {
-        if !self.is_followed.load(Ordering::Acquire) {
+        if !self.is_recording.load(Ordering::Acquire) {
             return;
         }
         for event in events {
@@ -49,7 +49,7 @@ impl LocalChanges {
 
     /// Records changes of the service registry. Called under the registry lock; never blocks.
     pub fn on_registry_events(&self, events: &[RegistryEvent]) {
-        if !self.is_followed.load(Ordering::Acquire) {
+        if !self.is_recording.load(Ordering::Acquire) {
             return;
         }
         let changed = events.iter().filter_map(|event| match event {
@@ -64,7 +64,7 @@ impl LocalChanges {
 
 impl Drop for RecordingGuard<'_> {
     fn drop(&mut self) {
-        self.0.is_followed.store(false, Ordering::Release);
+        self.0.is_recording.store(false, Ordering::Release);
         drop((self.0.configs.take(), self.0.services.take()));
     }
 }

@@ -38,7 +38,7 @@ impl SyncWorker {
     ) -> Result<PendingRemovals> {
         let mut notes = Vec::new();
         for (service, plan) in &mut plans {
-            let noted = plan.notes.drain(..);
+            let noted = plan.records.drain(..);
             notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
         }
         self.store_instance_sync_records(notes).await?;
@@ -74,7 +74,7 @@ impl SyncWorker {
         let (mut gone, mut removed) = (Vec::new(), BTreeMap::<Side, Vec<_>>::new());
         for (service, plan) in &mut *plans {
             gone.extend(
-                plan.gone
+                plan.stale_copies
                     .drain(..)
                     .map(|(at, effect)| ((service.clone(), at), effect)),
             );
@@ -85,14 +85,14 @@ impl SyncWorker {
         }
         let (now_ms, mut memory, mut removing) =
             (self.now_ms(), self.lock_sync_state(), PendingRemovals::default());
-        let kept = (total.copies as usize).saturating_sub(gone.len());
+        let kept = (total.synced as usize).saturating_sub(gone.len());
         let judged = memory
             .copy_removals
             .decide_removals(now_ms, gone, kept, confirmed);
         removing.add(&judged);
-        let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Ours).map_or(0, Vec::len));
+        let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Local).map_or(0, Vec::len));
         let mut allowed = BTreeSet::new();
-        for side in [Side::Theirs, Side::Ours] {
+        for side in [Side::Remote, Side::Local] {
             let missing = removed.remove(&side).unwrap_or_default();
             let judged = memory
                 .persistent_removals
@@ -121,7 +121,7 @@ impl SyncWorker {
         plan: &SyncPlan,
         compared: &LocalInstances,
     ) -> Result<()> {
-        let (registry, caller) = (&self.parts.registry, Caller::registry_sync());
+        let (registry, caller) = (&self.services.registry, Caller::registry_sync());
         let is_outdated = |at: &Endpoint| {
             let current = registry
                 .discovery
@@ -156,7 +156,7 @@ impl SyncWorker {
             done.await?;
         }
         for (side, at, _) in &plan.removed {
-            if *side == Side::Ours && !is_outdated(at) {
+            if *side == Side::Local && !is_outdated(at) {
                 let done = registry.deregister_persistent(service.clone(), at.clone(), &caller);
                 done.await?;
             }
@@ -171,11 +171,11 @@ impl SyncWorker {
         mut plans: Vec<(ServiceKey, SyncPlan)>,
     ) -> Result<()> {
         plans.retain(|(_, plan)| {
-            !(plan.writes.is_empty() && plan.ended.is_empty() && plan.removed.is_empty())
+            !(plan.writes.is_empty() && plan.finished_copies.is_empty() && plan.removed.is_empty())
         });
-        if plans.iter().any(|(_, plan)| !plan.ended.is_empty()) {
+        if plans.iter().any(|(_, plan)| !plan.finished_copies.is_empty()) {
             // A heartbeat in flight would register the removed instance again.
-            drop(self.beating.write().await);
+            drop(self.heartbeat_lock.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
         for (client, part) in pool.distribute_work(&plans, WORKERS) {
@@ -204,17 +204,17 @@ impl SyncWorker {
                     state.record_write_sent(now_ms, &write.endpoint);
                 }
                 if let Err(error) = isolate_failure(result)? {
-                    staying.extend((write.verb == WriteOperation::Deregister).then_some(&write.endpoint));
+                    staying.extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
                 }
             }
             for (side, at, _) in &plan.removed {
-                if *side == Side::Theirs {
+                if *side == Side::Remote {
                     failure = isolate_failure(self.deregister_remote(client, service, at).await)?
                         .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
                 }
             }
-            let gone = plan.ended.iter().filter(|at| !staying.contains(at));
+            let gone = plan.finished_copies.iter().filter(|at| !staying.contains(at));
             ended.extend(gone.map(|at| (service.clone(), WriteTarget::Copy, at.clone(), None)));
             if failure.is_some() {
                 self.lock_sync_state().set_service_failure(service, failure);
@@ -234,12 +234,12 @@ impl SyncWorker {
         let id = service.namespace_id();
         let (namespace, is_ephemeral) = (id.as_public_str(), write.target != WriteTarget::Persistent);
         let is_marked = write.target == WriteTarget::Copy
-            && !(write.verb == WriteOperation::Edit && product.has_operator_overrides());
+            && !(write.operation == WriteOperation::Edit && product.has_operator_overrides());
         let mut one = to_full_instance(service, &write.endpoint, &write.registered, is_ephemeral);
         if is_marked {
             self.add_sync_marker(&mut one);
         }
-        match write.verb {
+        match write.operation {
             WriteOperation::Register => client.register_instance(namespace, &one).await?,
             WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
             // Skip this on rnacos, where removing the overrides would also hide the same keys in the
@@ -290,7 +290,7 @@ impl SyncWorker {
                 WriteTarget::Persistent => (SyncKey::Persistent(service, at), note),
                 WriteTarget::Copy | WriteTarget::Application => (SyncKey::Copy(service, at), note),
             });
-        self.parts.follow.update_sync_records(stored.collect()).await?;
+        self.services.follow.update_sync_records(stored.collect()).await?;
         let mut memory = self.lock_sync_state();
         for (service, target, at, note) in notes {
             memory
@@ -318,7 +318,7 @@ impl SyncWorker {
     async fn store_synced_instances(&self, copies: Vec<SyncedInstanceChange>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
             let edit = SyncEdit::Copy(part.to_vec());
-            self.parts
+            self.services
                 .follow
                 .apply_sync_edit(edit, &Caller::registry_sync())
                 .await?;

@@ -10,7 +10,7 @@ use domain::follow::SyncTask;
 /// Limits for each request. A heartbeat that takes longer would arrive too late.
 const REQUEST_LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
-    answer: Duration::from_secs(10),
+    response: Duration::from_secs(10),
     body_bytes: 256 << 20,
 };
 
@@ -39,7 +39,7 @@ pub(super) struct RemoteClientPool {
     clients: Vec<Client>,
     /// A client from before an outage. Its token is tried first, because Nacos rejects logins for a few seconds after
     /// it starts.
-    earlier: Option<Client>,
+    previous_client: Option<Client>,
     /// Position of the node among the addresses of the task.
     node: usize,
     /// The remote product. Valid while there are clients.
@@ -53,7 +53,7 @@ impl RemoteClientPool {
         let mut attempts = urls.len();
         while self.clients.is_empty() {
             let mut client = new_remote_client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
-            if let Some(earlier) = &self.earlier {
+            if let Some(earlier) = &self.previous_client {
                 client.reuse_token_of(earlier);
             }
             // A starting node reports no version, and would be mistaken for r-nacos.
@@ -65,7 +65,7 @@ impl RemoteClientPool {
             match asked {
                 Ok(product) => (self.product, self.clients) = (product, vec![client]),
                 Err(error) => {
-                    self.earlier
+                    self.previous_client
                         .take_if(|_| matches!(error, ClientError::NotAllowed(_)));
                     self.node += 1;
                     if attempts == 0 {
@@ -81,32 +81,32 @@ impl RemoteClientPool {
     /// again after a rejection.
     pub(super) fn handle_error(&mut self, error: &SyncError) {
         match error {
-            SyncError::Silent(_) if !self.clients.is_empty() => {
-                self.earlier = self.clients.drain(..).next();
+            SyncError::Unreachable(_) if !self.clients.is_empty() => {
+                self.previous_client = self.clients.drain(..).next();
                 self.node += 1;
             }
-            SyncError::NeedsOperator(_) => (self.clients, self.earlier) = (Vec::new(), None),
-            SyncError::Silent(_) | SyncError::TryAgain(_) => {}
+            SyncError::NeedsOperator(_) => (self.clients, self.previous_client) = (Vec::new(), None),
+            SyncError::Unreachable(_) | SyncError::Transient(_) => {}
         }
     }
 
     /// The client for single requests.
     pub(super) fn primary_client(&mut self) -> Result<&mut Client> {
-        let missing = || SyncError::TryAgain("not connected to the remote registry".to_owned());
+        let missing = || SyncError::Transient("not connected to the remote registry".to_owned());
         self.clients.first_mut().ok_or_else(missing)
     }
 
-    /// Divides work among at most `most` clients. They reuse the token of the first one, because servers rate-limit
+    /// Divides work among at most `max` clients. They reuse the token of the first one, because servers rate-limit
     /// logins.
     pub(super) fn distribute_work<'a, T>(
         &'a mut self,
         work: &'a [T],
-        most: usize,
+        max: usize,
     ) -> Vec<(&'a mut Client, &'a [T])> {
         let Some(first) = self.clients.first().cloned() else {
             return Vec::new();
         };
-        let count = most.min(work.len()).max(1);
+        let count = max.min(work.len()).max(1);
         self.clients.resize(count.max(self.clients.len()), first.clone());
         self.clients
             .iter_mut()

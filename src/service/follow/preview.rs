@@ -59,8 +59,8 @@ pub struct PlannedWrite {
 impl Preview {
     fn add(&mut self, side: Side, item: String, action: &'static str, is_conflict: bool) {
         let writes = match side {
-            Side::Theirs => &mut self.there,
-            Side::Ours => &mut self.here,
+            Side::Remote => &mut self.there,
+            Side::Local => &mut self.here,
         };
         writes.push(PlannedWrite {
             item,
@@ -87,17 +87,17 @@ impl Preview {
         let registered = |target| {
             plan.writes
                 .iter()
-                .filter(move |it| it.verb == WriteOperation::Register && it.target == target)
+                .filter(move |it| it.operation == WriteOperation::Register && it.target == target)
         };
         for write in registered(WriteTarget::Persistent) {
             add(
-                Side::Theirs,
+                Side::Remote,
                 &write.endpoint,
                 write_action_name(there.persistent.contains_key(&write.endpoint)),
             );
         }
         for (at, _) in &plan.stored {
-            add(Side::Ours, at, write_action_name(here.contains(at)));
+            add(Side::Local, at, write_action_name(here.contains(at)));
         }
         for (side, at, _) in &plan.removed {
             add(*side, at, "delete");
@@ -125,7 +125,7 @@ pub(super) async fn preview(
     let unknown = task
         .namespaces
         .iter()
-        .filter_map(|id| UnknownNamespace::find(id.as_public_str(), &names));
+        .filter_map(|id| UnknownNamespace::detect(id.as_public_str(), &names));
     let warnings = unknown
         .map(|unknown| format!("in the remote registry, {unknown}"))
         .collect();
@@ -133,7 +133,7 @@ pub(super) async fn preview(
     let theirs = RemoteConfigs::list(&mut tools).await?;
     if !ignores_base && !task.is_read_only {
         let mut base = parts.follow.read_base().await?;
-        base.retain(|entry| task.includes_namespace(&entry.about.namespace_id()));
+        base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
         let addresses: Vec<_> = task.urls().map(RegistryId::from_address).collect();
         task.bases
             .extend(matching_registries(&base, &addresses, |key| theirs.md5(key)));
@@ -141,11 +141,11 @@ pub(super) async fn preview(
         task.bases.dedup();
         // Below the feature level that stores a sync base, only the sync records of a running task exist.
         task.bases.retain(|_| parts.follow.supports_sync_base());
-        tools.follower = open_worker(parts, task).await?;
+        tools.worker = open_worker(parts, task).await?;
     }
     let mut tools = tools.for_other_kind();
     let services = RemoteServices::list(&mut tools).await?;
-    let follower = &tools.follower;
+    let follower = &tools.worker;
     let mut preview = Preview {
         has_base: follower.lock_sync_state().has_base(),
         warnings,
@@ -176,7 +176,7 @@ pub(super) async fn list_namespaces<K>(
 ) -> Result<Vec<client::Namespace>> {
     let client = tools.pool.connect(task).await?;
     let created = client.namespaces().await?;
-    let follower = &tools.follower;
+    let follower = &tools.worker;
     follower.find_implicit_namespaces(client).await?;
     let ours = parts.namespaces.all().into_iter().map(|one| one.id.clone());
     let others = ours
@@ -197,7 +197,7 @@ pub(super) async fn list_namespaces<K>(
 impl SyncWorker {
     fn preview_namespaces(&self, theirs: &BTreeSet<NamespaceId>, preview: &mut Preview) {
         let ours: BTreeSet<_> = self
-            .parts
+            .services
             .namespaces
             .all()
             .into_iter()
@@ -206,12 +206,12 @@ impl SyncWorker {
         let shared = self.report().kept.namespaces.clone();
         for id in theirs.symmetric_difference(&ours) {
             let side = if theirs.contains(id) {
-                Side::Ours
+                Side::Local
             } else {
-                Side::Theirs
+                Side::Remote
             };
             let is_created = match self.task.is_read_only {
-                true => side == Side::Ours,
+                true => side == Side::Local,
                 false => !shared.contains(id.as_str()),
             };
             if is_created && self.task.includes_namespace(id) && !id.is_default() {
@@ -226,7 +226,7 @@ impl SyncWorker {
                 continue;
             }
             let there = theirs.md5(&key);
-            let here = self.parts.configs.state.get(&key).map(|entry| entry.md5);
+            let here = self.services.configs.state.get(&key).map(|entry| entry.md5);
             let base = self.lock_sync_state().configs.get(&key).copied();
             let step = self.task.next_sync_step(there, here, base);
             let is_merged =
@@ -236,18 +236,18 @@ impl SyncWorker {
                 preview.add(side, format!("config {}", config_path(&key)), action, is_conflict);
             };
             match step {
-                SyncStep::CopyTo(_) | SyncStep::Settle(_) if is_merged => {
-                    add(Side::Theirs, "update");
-                    add(Side::Ours, "update");
+                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_) if is_merged => {
+                    add(Side::Remote, "update");
+                    add(Side::Local, "update");
                 }
-                SyncStep::CopyTo(Side::Theirs) | SyncStep::Settle(Side::Ours) => {
-                    add(Side::Theirs, write_action_name(there.is_some()))
+                SyncStep::CopyTo(Side::Remote) | SyncStep::ResolveConflict(Side::Local) => {
+                    add(Side::Remote, write_action_name(there.is_some()))
                 }
-                SyncStep::CopyTo(Side::Ours) | SyncStep::Settle(Side::Theirs) => {
-                    add(Side::Ours, write_action_name(here.is_some()))
+                SyncStep::CopyTo(Side::Local) | SyncStep::ResolveConflict(Side::Remote) => {
+                    add(Side::Local, write_action_name(here.is_some()))
                 }
                 SyncStep::RemoveFrom(side) => add(side, "delete"),
-                SyncStep::Nothing | SyncStep::Agree(_) | SyncStep::Forget | SyncStep::OnlyHere => {}
+                SyncStep::Nothing | SyncStep::MarkInSync(_) | SyncStep::DeleteRecord | SyncStep::LocalOnly => {}
             }
         }
     }
@@ -263,16 +263,16 @@ impl SyncWorker {
             self.now_ms(),
             RemoteService::default(),
         );
-        for (name, here) in &ours {
-            let there = theirs.services.get(name).unwrap_or(&nothing);
+        for (name, local) in &ours {
+            let remote = theirs.services.get(name).unwrap_or(&nothing);
             let mut known = self.lock_sync_state().services.remove(name).unwrap_or_default();
             let plan = known.compare(ServiceSyncSnapshot {
                 now_ms,
-                there,
-                here,
+                remote,
+                local,
                 rules,
             });
-            preview.add_instances(name, &plan, there, &here.persistent.keys().collect());
+            preview.add_instances(name, &plan, remote, &local.persistent.keys().collect());
         }
     }
 }

@@ -25,20 +25,20 @@ const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) enum SyncLoopKind {
     Instances,
     Configs,
-    Beats,
-    Ending,
+    Heartbeats,
+    Finish,
 }
 
 /// Progress of the sync loops.
 #[derive(Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct SyncProgress {
     /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
     /// complete.
-    moved: BTreeMap<SyncLoopKind, Instant>,
+    last_progress: BTreeMap<SyncLoopKind, Instant>,
     errors: BTreeMap<SyncLoopKind, SyncError>,
 }
 
-impl Progress {
+impl SyncProgress {
     /// Clears the error of an idle loop.
     pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
         self.errors.remove(&part);
@@ -51,7 +51,7 @@ impl SyncWorker {
         self.report().heard_ms = clock::wall_ms();
         let mut progress = self.progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
-            progress.moved.insert(part, clock::now());
+            progress.last_progress.insert(part, clock::now());
         }
         if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
             tracing::info!(url = %self.task.public_url(), "sync with the remote registry has recovered");
@@ -62,7 +62,7 @@ impl SyncWorker {
     pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
         let mut progress = self.progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
-            progress.moved.entry(part).or_insert_with(clock::now);
+            progress.last_progress.entry(part).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
             tracing::warn!(url = %self.task.public_url(), "failed to sync with the remote registry: {error}");
@@ -86,7 +86,7 @@ impl SyncWorker {
                 if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
                     tracing::warn!(url = %self.task.public_url(), "sync with the remote registry has stalled");
                 }
-                if failures.check(self.store_report(&report).await).is_some() {
+                if failures.record_result(self.store_report(&report).await).is_some() {
                     stored = Some((report, clock::now()));
                 }
             }
@@ -109,7 +109,7 @@ impl SyncWorker {
         report.needs_operator = worst.is_some();
         let error = worst.or(progress.errors.values().next());
         report.error = error.map(ToString::to_string).unwrap_or_default();
-        let longest = progress.moved.values().map(Instant::elapsed).max();
+        let longest = progress.last_progress.values().map(Instant::elapsed).max();
         let standstill = longest
             .filter(|time| *time >= STALL_THRESHOLD)
             .unwrap_or_default();
@@ -120,7 +120,7 @@ impl SyncWorker {
     pub(super) async fn store_report(&self, report: &SyncReport) -> Result<()> {
         let edit = SyncEdit::Report(report.to_stored().into());
         Ok(self
-            .parts
+            .services
             .follow
             .apply_sync_edit(edit, &Caller::registry_sync())
             .await?)

@@ -18,7 +18,7 @@ struct NamespaceConfigs {
     /// MD5s of the remote configs; `None` for those that are not synced.
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
     /// Number of configs that the remote registry counts but does not list in `md5s`.
-    others: i64,
+    unlisted_count: i64,
     /// Unexplained difference in the number of configs at the last count.
     unexplained: i64,
 }
@@ -92,7 +92,7 @@ impl RemoteConfigs {
     /// Records the config count that the registry reported before its full listing was read.
     pub(super) fn set_count(&mut self, namespace: &NamespaceId, count: u64) {
         if let Some(list) = self.lists.get_mut(namespace.as_str()) {
-            list.others = count.cast_signed() - list.md5s.len() as i64;
+            list.unlisted_count = count.cast_signed() - list.md5s.len() as i64;
         }
     }
 
@@ -101,12 +101,12 @@ impl RemoteConfigs {
         let Some(list) = self.lists.get_mut(namespace.as_str()) else {
             return CountComparison::Same;
         };
-        let more = count.cast_signed() - list.md5s.len() as i64 - list.others;
+        let more = count.cast_signed() - list.md5s.len() as i64 - list.unlisted_count;
         let before = std::mem::replace(&mut list.unexplained, more);
         match usize::try_from(more) {
             Ok(0) => CountComparison::Same,
             _ if before == more => CountComparison::StillDifferent,
-            Ok(new) if list.others == 0 => CountComparison::New(new),
+            Ok(new) if list.unlisted_count == 0 => CountComparison::New(new),
             _ => CountComparison::Different,
         }
     }
@@ -119,7 +119,7 @@ impl RemoteConfigs {
             let Some(newer) = newer.lists.get(id) else {
                 continue;
             };
-            (list.others, list.unexplained) = (newer.others, 0);
+            (list.unlisted_count, list.unexplained) = (newer.unlisted_count, 0);
             let changed = newer
                 .md5s
                 .iter()

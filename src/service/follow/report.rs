@@ -106,7 +106,7 @@ pub struct PendingRemovals {
 impl PendingRemovals {
     pub(super) fn add<K>(&mut self, judged: &RemovalDecision<K>) {
         self.waiting += judged.waiting as u64;
-        self.unconfirmed += judged.asked as u64;
+        self.unconfirmed += judged.needs_confirmation as u64;
     }
 
     fn sum(self) -> u64 {

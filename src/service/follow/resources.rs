@@ -66,13 +66,13 @@ impl SyncWorker {
     ) -> Result<()> {
         let id = namespace.as_public_str();
         let mut ours: std::collections::BTreeMap<_, _> =
-            self.parts.resources.list(kind, namespace).into_iter().collect();
+            self.services.resources.list(kind, namespace).into_iter().collect();
         let mut only_here = Vec::new();
         let Some(names) = client.resource_names(kind, id).await? else {
-            let why = "the remote registry does not support prompts and skills";
+            let reason = "the remote registry does not support prompts and skills";
             failures.extend(
                 ours.keys()
-                    .map(|name| format!("{} {id}/{name}: {why}", kind.as_str())),
+                    .map(|name| format!("{} {id}/{name}: {reason}", kind.as_str())),
             );
             return Ok(());
         };
@@ -84,20 +84,20 @@ impl SyncWorker {
             only_here.extend(extra.map(|stored| format!("{name} {}", stored.version)));
             for copy in theirs.into_iter().filter(|copy| copy.state != State::Draft) {
                 let what = copy.to_string();
-                if let Err(why) = self.copy_version(client, copy).await {
-                    failures.push(format!("{what}: {why}"));
+                if let Err(reason) = self.copy_version(client, copy).await {
+                    failures.push(format!("{what}: {reason}"));
                 }
             }
         }
         only_here.extend(ours.into_keys().map(String::from));
-        let why = match self.task.is_read_only {
+        let reason = match self.task.is_read_only {
             true => "exists only in this cluster",
             false => "exists only in this cluster; use `rnacos export nacos` to copy it",
         };
         failures.extend(
             only_here
                 .iter()
-                .map(|name| format!("{} {id}/{name}: {why}", kind.as_str())),
+                .map(|name| format!("{} {id}/{name}: {reason}", kind.as_str())),
         );
         Ok(())
     }
@@ -105,12 +105,12 @@ impl SyncWorker {
     /// Adds a version locally. In a read-only synced namespace, also updates the state, labels and settings of an
     /// existing version. Content is never replaced, because no history would keep it.
     async fn copy_version(&self, client: &mut Client, mut copy: ExportedAiVersion) -> Result<()> {
-        let (resources, overwrites) = (&self.parts.resources, self.task.is_read_only);
+        let (resources, overwrites) = (&self.services.resources, self.task.is_read_only);
         match resources.differing_fields(&copy, copy.md5)? {
             Some(differences) if differences.is_empty() => return Ok(()),
             Some(differences) if !overwrites || differences.contains(&"content") => {
-                let why = format!("the local copy differs: {}", differences.join(", "));
-                return Err(SyncError::NeedsOperator(why));
+                let reason = format!("the local copy differs: {}", differences.join(", "));
+                return Err(SyncError::NeedsOperator(reason));
             }
             _ => {}
         }

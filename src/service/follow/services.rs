@@ -54,8 +54,8 @@ impl SyncWorker {
             let id = service.namespace_id();
             let key = (id.as_public_str(), service.group(), service.name());
             read.push(match client.all_service_instances(key, product).await {
-                Err(ClientError::Refused(why)) => {
-                    self.lock_sync_state().set_service_failure(service, Some(why));
+                Err(ClientError::Refused(reason)) => {
+                    self.lock_sync_state().set_service_failure(service, Some(reason));
                     None
                 }
                 listed => Some(self.partition_by_kind(client, service, listed?).await?),
@@ -98,12 +98,12 @@ impl SyncWorker {
                 continue;
             }
             let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
-            let (registered, made) = self.parse_remote_instance(one);
+            let (registered, origin) = self.parse_remote_instance(one);
             match is_ephemeral {
                 true => there.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
-                    made,
+                    origin,
                 }),
                 false => drop(there.persistent.insert(endpoint, registered)),
             }
@@ -118,12 +118,12 @@ impl SyncWorker {
     /// Returns a remote instance without the sync marker in its metadata, and its origin.
     pub(super) fn parse_remote_instance(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
-        let made = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
-            _ if instance.is_copy => InstanceOrigin::ByAnother,
+        let created = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
+            _ if instance.is_copy => InstanceOrigin::ByOtherCluster,
             None => InstanceOrigin::ByApplication,
             Some(ended) if ended.is_empty() => InstanceOrigin::ByApplication,
-            Some(cluster) if cluster == self.cluster_id() => InstanceOrigin::ByUs,
-            Some(_) => InstanceOrigin::ByAnother,
+            Some(cluster) if cluster == self.cluster_id() => InstanceOrigin::ByThisCluster,
+            Some(_) => InstanceOrigin::ByOtherCluster,
         };
         let content = Instance {
             weight: if instance.weight.is_finite() {
@@ -138,7 +138,7 @@ impl SyncWorker {
             instance: Arc::new(content),
             healthy: instance.healthy,
         };
-        (registered, made)
+        (registered, created)
     }
 
     /// The local state of these services, including the owners of their instances.
@@ -149,7 +149,7 @@ impl SyncWorker {
         let mut found = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.into_iter().collect();
         for part in names.chunks(READ_BATCH_SIZE) {
-            self.parts.registry.discovery.with_registry(|registry, _| {
+            self.services.registry.discovery.with_registry(|registry, _| {
                 for name in part {
                     found.insert((*name).clone(), registry.local_instances(name));
                 }
@@ -162,7 +162,7 @@ impl SyncWorker {
     pub(super) fn list_local_services(&self) -> BTreeMap<ServiceKey, LocalInstances> {
         let mut found = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
-        let discovery = &self.parts.registry.discovery;
+        let discovery = &self.services.registry.discovery;
         loop {
             let count = discovery.with_registry(|registry, _| {
                 let names = registry.services(after.as_ref()).take(READ_BATCH_SIZE);
@@ -192,7 +192,7 @@ pub(super) fn has_sync_marker(instance: &FullInstance, cluster: &str) -> bool {
     instance
         .metadata
         .get(SYNC_MARKER_METADATA_KEY)
-        .is_some_and(|made| made == cluster)
+        .is_some_and(|created| created == cluster)
 }
 
 /// Replaces the sync marker in the metadata with one that shows that the synced instance was removed.

@@ -64,10 +64,10 @@ pub(in crate::service) async fn is_same_cluster(client: &mut Client, id: &str) -
 }
 
 async fn query_site(client: &mut Client) -> client::Result<SiteInfo> {
-    let answer = client
+    let response = client
         .request_extension(Method::GET, SITE_INFO_ROUTE, &[])
         .await?;
-    serde_json::from_value(answer).map_err(|error| ClientError::Refused(error.to_string()))
+    serde_json::from_value(response).map_err(|error| ClientError::Refused(error.to_string()))
 }
 
 /// Checks that the cluster `id` can copy the namespaces of a task. Returns the ID of the other site.
@@ -75,17 +75,17 @@ async fn query_site(client: &mut Client) -> client::Result<SiteInfo> {
 /// # Errors
 /// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.
 pub(super) async fn check_source_site(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
-    let wrong = |why: String| Err(SyncError::NeedsOperator(why));
+    let wrong = |reason: String| Err(SyncError::NeedsOperator(reason));
     if task.namespaces.is_empty() {
         return wrong("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
     let from = task.address();
     let site = query_site(client).await.map_err(|error| {
-        let why = format!("cannot replicate from {from} as a remote site: {error}");
+        let reason = format!("cannot replicate from {from} as a remote site: {error}");
         match error {
-            ClientError::Unreachable(_) => SyncError::Silent(why),
-            ClientError::NotAllowed(_) => SyncError::NeedsOperator(why),
-            _ => SyncError::TryAgain(why),
+            ClientError::Unreachable(_) => SyncError::Unreachable(reason),
+            ClientError::NotAllowed(_) => SyncError::NeedsOperator(reason),
+            _ => SyncError::Transient(reason),
         }
     })?;
     if site.cluster_id == id {

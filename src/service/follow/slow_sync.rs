@@ -54,7 +54,7 @@ impl SyncWorker {
         if let Err(error) = isolate_failure(self.compare_gray_versions(client, equal_variants).await)? {
             let failure = format!("failed to compare gray versions: {error}");
             self.lock_sync_state()
-                .set_failures(FailureCategory::Variants, vec![failure]);
+                .set_failures(FailureCategory::GrayVersions, vec![failure]);
         }
         if self.task.is_read_only {
             self.copy_attributes(client).await?;

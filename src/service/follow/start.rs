@@ -66,7 +66,7 @@ impl RegistrySync {
             .require_feature(Feature::Sync, "syncing with another registry needs")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
-        if task.requires_feature_level_4() {
+        if task.uses_sync_options() {
             let what = "syncing with multiple addresses or with decryption needs";
             self.log.require_feature(Feature::SyncOptions, what)?;
         }
@@ -79,7 +79,7 @@ impl RegistrySync {
                 task.url.clone_from(&before.url);
             }
             let replaced = before.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
-            replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
+            replaced.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&before.bases);
             }
@@ -94,8 +94,8 @@ impl RegistrySync {
                 Some(known) if known == found || known.is_empty() => {}
                 Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
                 Some(_) => {
-                    let why = format!("{url} is not a node of the same registry as the first address");
-                    return Err(Error::Invalid(why));
+                    let reason = format!("{url} is not a node of the same registry as the first address");
+                    return Err(Error::Invalid(reason));
                 }
                 None if task.is_read_only => known = Some(found),
                 None if is_dry_run => known = Some(self.check_claimable(found, options.take_over)?),

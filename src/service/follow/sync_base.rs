@@ -20,16 +20,16 @@ impl RegistrySync {
             .map(|(task, _)| task)
             .filter(|task| !task.is_read_only);
         let mut base = Vec::new();
-        let read = self.state.for_each_sync_record(|about, note| {
+        let read = self.state.for_each_sync_record(|key, note| {
             let registry = match &task {
-                Some(task) if task.uses_record(&about, note) => task.registry_id(),
+                Some(task) if task.uses_record(&key, note) => task.registry_id(),
                 _ => note.registry(),
             };
-            let is_base = registry != RegistryId::CURRENT_SYNC_TASK && !matches!(about, SyncKey::Copy(..));
-            if let Some(agreed) = note.base_md5s().filter(|_| is_base) {
+            let is_base = registry != RegistryId::CURRENT_SYNC_TASK && !matches!(key, SyncKey::Copy(..));
+            if let Some(md5s) = note.base_md5s().filter(|_| is_base) {
                 base.push(SyncBaseEntry {
-                    about,
-                    agreed,
+                    key,
+                    md5s,
                     registry,
                 });
             }
@@ -74,7 +74,7 @@ impl RegistrySync {
         if let Some((task, _)) = self.task_and_report()? {
             entries.retain(|(about, _)| !task.includes_namespace(&about.namespace_id()));
         }
-        let note = |entry: SyncBaseEntry| SyncRecord::from_sync_base(entry.agreed, entry.registry);
+        let note = |entry: SyncBaseEntry| SyncRecord::from_sync_base(entry.md5s, entry.registry);
         self.store_sync_records(
             entries
                 .into_iter()
@@ -108,7 +108,7 @@ impl RegistrySync {
         }
         let moved = base
             .into_iter()
-            .map(|entry| (entry.about.clone(), Some(SyncBaseEntry { registry, ..entry })));
+            .map(|entry| (entry.key.clone(), Some(SyncBaseEntry { registry, ..entry })));
         self.store_base(moved.collect()).await
     }
 
@@ -123,7 +123,7 @@ impl RegistrySync {
         let state = Arc::clone(&self.state);
         let notes = tokio::task::spawn_blocking(move || {
             for (about, note) in &mut notes {
-                if let Some(note @ SyncRecord::Agreed { .. }) = note {
+                if let Some(note @ SyncRecord::InSync { .. }) = note {
                     *note = note.preserve_conflict(state.sync_record(about)?);
                 }
             }

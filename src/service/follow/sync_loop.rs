@@ -53,7 +53,7 @@ pub(super) struct PollResult<K> {
 
 /// The connections and state that a sync loop uses.
 pub(super) struct SyncContext<K> {
-    pub(super) follower: Arc<SyncWorker>,
+    pub(super) worker: Arc<SyncWorker>,
     pub(super) pool: RemoteClientPool,
     pub(super) watch: Arc<RemoteWatch<K>>,
     /// The synced namespaces.
@@ -61,9 +61,9 @@ pub(super) struct SyncContext<K> {
 }
 
 impl<K: WatchableKey> SyncContext<K> {
-    pub(super) fn new(follower: Arc<SyncWorker>) -> SyncContext<K> {
+    pub(super) fn new(worker: Arc<SyncWorker>) -> SyncContext<K> {
         SyncContext {
-            follower,
+            worker,
             pool: RemoteClientPool::default(),
             watch: Arc::default(),
             namespaces: Vec::new(),
@@ -75,7 +75,7 @@ impl<K: WatchableKey> SyncContext<K> {
         SyncContext {
             pool: self.pool,
             namespaces: self.namespaces,
-            ..SyncContext::new(self.follower)
+            ..SyncContext::new(self.worker)
         }
     }
 }
@@ -125,10 +125,10 @@ pub(super) trait SyncedKind: Sized + Send {
 pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut confirmed: u64) {
     let mut tools = SyncContext::new(follower);
     let mut watching = JoinSet::new();
-    watching.spawn(Arc::clone(&tools.watch).run(tools.follower.task.clone()));
+    watching.spawn(Arc::clone(&tools.watch).run(tools.worker.task.clone()));
     loop {
         if let Err(error) = run_sync_round::<S>(&mut tools, &mut confirmed).await {
-            tools.follower.record_failure(S::PART, &error);
+            tools.worker.record_failure(S::PART, &error);
             tools.pool.handle_error(&error);
             tools.watch.advance_connection_epoch();
             sleep(error.backoff()).await;
@@ -138,10 +138,10 @@ pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut 
 
 /// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
 async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
-    let follower = Arc::clone(&tools.follower);
-    let client = tools.pool.connect(&follower.task).await?;
-    follower.verify_claim(client).await?;
-    tools.namespaces = follower.sync_namespaces(client).await?;
+    let worker = Arc::clone(&tools.worker);
+    let client = tools.pool.connect(&worker.task).await?;
+    worker.verify_claim(client).await?;
+    tools.namespaces = worker.sync_namespaces(client).await?;
     let (started, began_ms) = (clock::now(), clock::wall_ms());
     let mut subject = S::list(tools).await?;
     let took = started.elapsed();
@@ -150,9 +150,9 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     subject
         .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
-    follower.record_comparison(S::PART, began_ms);
+    worker.record_comparison(S::PART, began_ms);
     let for_lists = SyncContext {
-        follower,
+        worker,
         pool: tools.pool.clone(),
         watch: Arc::clone(&tools.watch),
         namespaces: tools.namespaces.clone(),
@@ -190,8 +190,8 @@ async fn sync_incrementally<S: SyncedKind>(
     mut lists: Receiver<Result<S>>,
     relisting: &RelistSchedule,
 ) -> Result<()> {
-    let (follower, watch) = (Arc::clone(&tools.follower), Arc::clone(&tools.watch));
-    let here = S::local_changes(&follower.parts.follow.changes);
+    let (follower, watch) = (Arc::clone(&tools.worker), Arc::clone(&tools.watch));
+    let here = S::local_changes(&follower.services.follow.changes);
     let (mut listed, mut next_poll) = (clock::now(), clock::now() + POLL_INTERVAL);
     loop {
         let newer = tokio::select! {

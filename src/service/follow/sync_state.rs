@@ -26,9 +26,9 @@ pub(super) type Md5Pair = (Option<Md5>, Option<Md5>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureCategory {
     Namespaces,
-    Uncreated,
+    ImplicitNamespaces,
     Resources,
-    Variants,
+    GrayVersions,
     Check,
 }
 
@@ -37,10 +37,10 @@ pub(super) enum FailureCategory {
 struct ConfigCopyFailure {
     /// The MD5s of both sides at the time of the failure.
     pair: Md5Pair,
-    why: String,
+    reason: String,
     at: Instant,
     /// The backoff before the next attempt.
-    pause: Duration,
+    backoff: Duration,
 }
 
 /// The in-memory sync state of the leader.
@@ -57,9 +57,9 @@ pub(super) struct SyncState {
     /// Whether each remote service is ephemeral, where the listings do not report it.
     pub(super) kinds: HashMap<ServiceKey, bool>,
     /// Removals of configs, by the side from which they are removed.
-    pub(super) config_removals: BothSides<RemovalGuard<ConfigKey>>,
+    pub(super) config_removals: LocalAndRemote<RemovalGuard<ConfigKey>>,
     /// Removals of persistent instances, by the side from which they are removed.
-    pub(super) persistent_removals: BothSides<RemovalGuard<(ServiceKey, Endpoint)>>,
+    pub(super) persistent_removals: LocalAndRemote<RemovalGuard<(ServiceKey, Endpoint)>>,
     /// Pending removals of instances that were synced from the remote registry.
     pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,
     config_failures: HashMap<ConfigKey, ConfigCopyFailure>,
@@ -69,16 +69,16 @@ pub(super) struct SyncState {
 
 /// A pair of values: one for the remote registry and one for this cluster.
 #[derive(Debug, Default)]
-pub(super) struct BothSides<T> {
-    theirs: T,
-    ours: T,
+pub(super) struct LocalAndRemote<T> {
+    remote: T,
+    local: T,
 }
 
-impl<T> BothSides<T> {
+impl<T> LocalAndRemote<T> {
     pub(super) fn side_mut(&mut self, side: Side) -> &mut T {
         match side {
-            Side::Theirs => &mut self.theirs,
-            Side::Ours => &mut self.ours,
+            Side::Remote => &mut self.remote,
+            Side::Local => &mut self.local,
         }
     }
 }
@@ -87,11 +87,11 @@ impl SyncState {
     /// Restores a sync record from the replicated state.
     pub(super) fn restore_record(&mut self, about: SyncKey, note: SyncRecord) {
         let (service, target, endpoint) = match (about, note) {
-            (SyncKey::Config(key), SyncRecord::Agreed { agreed, .. }) => {
-                self.configs.insert(key, agreed);
+            (SyncKey::Config(key), SyncRecord::InSync { md5s, .. }) => {
+                self.configs.insert(key, md5s);
                 return;
             }
-            (SyncKey::Config(_), SyncRecord::Made) => return,
+            (SyncKey::Config(_), SyncRecord::RemoteCopy) => return,
             (SyncKey::Namespace(id), _) => return self.base_namespaces.push(id),
             (SyncKey::Persistent(service, endpoint), _) => (service, WriteTarget::Persistent, endpoint),
             (SyncKey::Copy(service, endpoint), _) => (service, WriteTarget::Copy, endpoint),
@@ -114,8 +114,8 @@ impl SyncState {
 
     /// Configs with a pending removal.
     pub(super) fn pending_config_removals(&self) -> impl Iterator<Item = ConfigKey> {
-        let BothSides { theirs, ours } = &self.config_removals;
-        theirs.pending_removals().chain(ours.pending_removals()).cloned()
+        let LocalAndRemote { remote, local } = &self.config_removals;
+        remote.pending_removals().chain(local.pending_removals()).cloned()
     }
 
     /// Configs that could not be copied.
@@ -134,7 +134,7 @@ impl SyncState {
     /// Whether copying a config failed recently and neither side has changed since.
     pub(super) fn is_in_retry_backoff(&self, key: &ConfigKey, pair: Md5Pair) -> bool {
         let failure = self.config_failures.get(key);
-        failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.pause)
+        failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.backoff)
     }
 
     /// Records why a config could not be copied.
@@ -145,10 +145,10 @@ impl SyncState {
             .filter(|before| before.pair == pair);
         let failure = ConfigCopyFailure {
             pair,
-            why: error.to_string(),
+            reason: error.to_string(),
             at: clock::now(),
-            pause: before.map_or(RETRY_BACKOFF_MIN, |before| {
-                (before.pause * 2).min(RETRY_BACKOFF_MAX)
+            backoff: before.map_or(RETRY_BACKOFF_MIN, |before| {
+                (before.backoff * 2).min(RETRY_BACKOFF_MAX)
             }),
         };
         self.config_failures.insert(key, failure);
@@ -162,9 +162,9 @@ impl SyncState {
     }
 
     /// Sets or clears the copy failure of a service.
-    pub(super) fn set_service_failure(&mut self, service: &ServiceKey, why: Option<String>) {
-        match why {
-            Some(why) => self.service_failures.insert(service.clone(), why),
+    pub(super) fn set_service_failure(&mut self, service: &ServiceKey, reason: Option<String>) {
+        match reason {
+            Some(reason) => self.service_failures.insert(service.clone(), reason),
             None => self.service_failures.remove(service),
         };
     }
@@ -179,17 +179,17 @@ impl SyncState {
     }
 
     /// The failures, for operators.
-    pub(super) fn failures(&self, most: usize) -> Vec<String> {
+    pub(super) fn failures(&self, max: usize) -> Vec<String> {
         let configs = self.config_failures.iter();
-        let configs = configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.why));
+        let configs = configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.reason));
         let services = self.service_failures.iter();
-        let services = services.map(|(service, why)| format!("service {}: {why}", service_path(service)));
+        let services = services.map(|(service, reason)| format!("service {}: {reason}", service_path(service)));
         let all = configs
             .chain(services)
             .chain(self.other_failures.values().flatten().cloned());
         let lines: BTreeSet<String> = all
             .map(|line| line.chars().take(FAILURE_CHARS_MAX).collect())
             .collect();
-        lines.into_iter().take(most).collect()
+        lines.into_iter().take(max).collect()
     }
 }

@@ -57,21 +57,21 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
 pub(super) struct RemoteWatch<K> {
     /// Remote changes. The set is incomplete after a connection has closed; all names must then be subscribed again.
     pub(super) pending: PendingNames<K>,
-    wishes: Mutex<HashMap<K, Option<Md5>>>,
-    wished: Notify,
+    requests: Mutex<HashMap<K, Option<Md5>>>,
+    request_added: Notify,
     is_connected: AtomicBool,
     /// Number of times that the connection to the remote registry was interrupted.
-    breaks: AtomicU64,
+    connection_epoch: AtomicU64,
 }
 
 impl<K> Default for RemoteWatch<K> {
     fn default() -> RemoteWatch<K> {
         RemoteWatch {
             pending: PendingNames::default(),
-            wishes: Mutex::default(),
-            wished: Notify::new(),
+            requests: Mutex::default(),
+            request_added: Notify::new(),
             is_connected: AtomicBool::new(false),
-            breaks: AtomicU64::new(0),
+            connection_epoch: AtomicU64::new(0),
         }
     }
 }
@@ -79,7 +79,7 @@ impl<K> Default for RemoteWatch<K> {
 /// The connections, and the names that each is subscribed to.
 struct Connections<K> {
     /// Each connection with its number of names.
-    askers: Vec<(RequestSender, usize)>,
+    senders: Vec<(RequestSender, usize)>,
     known: HashMap<K, usize>,
     /// Receiver tasks, which return the reason why their connection closed.
     receivers: JoinSet<ClientError>,
@@ -90,11 +90,11 @@ impl<K: WatchableKey> RemoteWatch<K> {
     /// servers repeat a notification until then.
     pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
         self.watch_requests().extend(wishes);
-        self.wished.notify_one();
+        self.request_added.notify_one();
     }
 
     fn watch_requests(&self) -> MutexGuard<'_, HashMap<K, Option<Md5>>> {
-        self.wishes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the remote registry is sending notifications.
@@ -105,13 +105,13 @@ impl<K: WatchableKey> RemoteWatch<K> {
     /// Returns the connection epoch, which changes when the remote registry may have restarted; `None` if a restart
     /// would go unnoticed. Nacos 1 has no gRPC, but it is polled every second and takes much longer to start.
     pub(super) fn connection_epoch(&self, product: Product) -> Option<u64> {
-        let breaks = self.breaks.load(Ordering::Acquire);
+        let breaks = self.connection_epoch.load(Ordering::Acquire);
         (self.is_connected() || product == Product::Nacos1).then_some(breaks)
     }
 
     /// Records that the remote registry may have restarted.
     pub(super) fn advance_connection_epoch(&self) {
-        self.breaks.fetch_add(1, Ordering::AcqRel);
+        self.connection_epoch.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Maintains the connections until the future is dropped.
@@ -140,7 +140,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
     ) -> Result<Infallible> {
         let client = pool.connect(task).await?;
         let mut connections = Connections {
-            askers: Vec::new(),
+            senders: Vec::new(),
             known: HashMap::new(),
             receivers: JoinSet::new(),
         };
@@ -163,7 +163,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
                 self.pending.add(changed);
             }
             tokio::select! {
-                () = self.wished.notified() => {}
+                () = self.request_added.notified() => {}
                 Some(ended) = connections.receivers.join_next() => return Err(SyncError::from(ended?)),
             }
         }
@@ -173,17 +173,17 @@ impl<K: WatchableKey> RemoteWatch<K> {
         let mut listening = client
             .open_named_watch_connection(SYNC_CLIENT_VERSION, K::MODULE)
             .await?;
-        let mut asker = listening.request_sender();
+        let mut requester = listening.request_sender();
         if K::MODULE == ConnectionModule::Naming
-            && let Err(error) = asker.watch_service(SYNC_MARKER_SERVICE).await
+            && let Err(error) = requester.watch_service(SYNC_MARKER_SERVICE).await
         {
             let ClientError::NotAllowed(_) = error else {
                 return Err(error.into());
             };
-            client.renew_login(&mut asker).await?;
-            asker.watch_service(SYNC_MARKER_SERVICE).await?;
+            client.renew_login(&mut requester).await?;
+            requester.watch_service(SYNC_MARKER_SERVICE).await?;
         }
-        connections.askers.push((asker, 0));
+        connections.senders.push((requester, 0));
         let watch = Arc::clone(self);
         connections.receivers.spawn(async move {
             loop {
@@ -210,34 +210,34 @@ impl<K: WatchableKey> RemoteWatch<K> {
                 Some(at) => *at,
                 None => {
                     if connections
-                        .askers
+                        .senders
                         .last()
                         .is_none_or(|(_, names)| *names >= NAMES_PER_CONNECTION_MAX)
                     {
                         self.connect(client, connections).await?;
                     }
-                    if let Some((_, names)) = connections.askers.last_mut() {
+                    if let Some((_, names)) = connections.senders.last_mut() {
                         *names += 1;
                     }
                     connections
                         .known
-                        .insert(name.clone(), connections.askers.len() - 1);
-                    connections.askers.len() - 1
+                        .insert(name.clone(), connections.senders.len() - 1);
+                    connections.senders.len() - 1
                 }
             };
             by_connection.entry(at).or_default().push((name, version));
         }
         let mut changed = Vec::new();
-        for (at, (asker, _)) in connections.askers.iter_mut().enumerate() {
+        for (at, (requester, _)) in connections.senders.iter_mut().enumerate() {
             for part in by_connection
                 .remove(&at)
                 .unwrap_or_default()
                 .chunks(SUBSCRIBE_BATCH_SIZE)
             {
-                let mut asked = K::send_subscriptions(asker.clone(), part).await;
+                let mut asked = K::send_subscriptions(requester.clone(), part).await;
                 if let Err(ClientError::NotAllowed(_)) = asked {
-                    client.renew_login(asker).await?;
-                    asked = K::send_subscriptions(asker.clone(), part).await;
+                    client.renew_login(requester).await?;
+                    asked = K::send_subscriptions(requester.clone(), part).await;
                 }
                 changed.extend(asked?);
             }
@@ -261,7 +261,7 @@ impl WatchableKey for ConfigKey {
     }
 
     async fn send_subscriptions(
-        mut asker: RequestSender,
+        mut requester: RequestSender,
         wishes: &[WatchRequest<ConfigKey>],
     ) -> client::Result<Vec<ConfigKey>> {
         let md5s = wishes.iter().map(|(_, md5)| md5.map(|md5| md5.to_string()));
@@ -270,7 +270,7 @@ impl WatchableKey for ConfigKey {
         for ((key, _), md5) in wishes.iter().zip(&md5s) {
             asked.push(((key.namespace(), key.group(), key.data_id()), md5.as_str()));
         }
-        Ok(asker
+        Ok(requester
             .watch_configs(&asked)
             .await?
             .iter()
@@ -292,23 +292,23 @@ impl WatchableKey for ServiceKey {
     }
 
     async fn send_subscriptions(
-        asker: RequestSender,
+        requester: RequestSender,
         wishes: &[WatchRequest<ServiceKey>],
     ) -> client::Result<Vec<ServiceKey>> {
         let mut asked = Vec::new();
         for part in wishes.chunks(wishes.len().div_ceil(WORKERS).max(1)) {
-            asked.push(subscribe(asker.clone(), part));
+            asked.push(subscribe(requester.clone(), part));
         }
         try_join_all(asked).await?;
         Ok(wishes.iter().map(|(service, _)| service.clone()).collect())
     }
 }
 
-async fn subscribe(mut asker: RequestSender, wishes: &[WatchRequest<ServiceKey>]) -> client::Result<()> {
+async fn subscribe(mut requester: RequestSender, wishes: &[WatchRequest<ServiceKey>]) -> client::Result<()> {
     for (service, _) in wishes {
         let namespace = service.namespace_id();
         let key = (namespace.as_public_str(), service.group(), service.name());
-        match asker.watch_service(key).await {
+        match requester.watch_service(key).await {
             Ok(_) => {}
             // Nacos rejects gRPC subscriptions for some service names that it lists itself.
             Err(ClientError::Refused(why)) => {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::RwLock;
 
 use super::RegistrySync;
-use super::progress::Progress;
+use super::progress::SyncProgress;
 use super::report::SyncReport;
 use super::sync_state::SyncState;
 use crate::service::ai::resources::AiResources;
@@ -32,20 +32,20 @@ pub struct SyncDependencies {
 
 /// The sync worker, which runs on the leader.
 pub(super) struct SyncWorker {
-    pub(super) parts: Arc<SyncDependencies>,
+    pub(super) services: Arc<SyncDependencies>,
     pub(super) task: SyncTask,
     /// The removals that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
     /// Read-locked during each heartbeat. Code that removes synced instances takes the write lock to wait for
     /// heartbeats in flight.
-    pub(super) beating: RwLock<()>,
+    pub(super) heartbeat_lock: RwLock<()>,
     /// Held while the namespaces of both sides are compared.
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
     /// Held from reading the report until it is stored, so that an older report does not replace a newer one.
     pub(super) reporting: tokio::sync::Mutex<()>,
-    memory: Mutex<SyncState>,
+    sync_state: Mutex<SyncState>,
     report: Mutex<SyncReport>,
-    progress: Mutex<Progress>,
+    progress: Mutex<SyncProgress>,
 }
 
 /// Maximum numbers of removals that an operator has confirmed: the numbers that the status showed.
@@ -64,7 +64,7 @@ impl SyncWorker {
         is_confirmed: bool,
     ) -> Option<Arc<SyncWorker>> {
         let (state, wanted) = (Arc::clone(&parts.follow.state), task.clone());
-        let memory = parts.follow.memory_failures.check_blocking(move || {
+        let memory = parts.follow.state_failures.run_blocking(move || {
             let mut memory = SyncState::default();
             let read = state.for_each_sync_record(|about, note| {
                 if wanted.uses_record(&about, note) {
@@ -96,12 +96,12 @@ impl SyncWorker {
             (report.differences, report.difference_count) = (Vec::new(), 0);
         }
         Some(Arc::new(SyncWorker {
-            parts: Arc::clone(parts),
+            services: Arc::clone(parts),
             task,
             confirmed,
-            memory: Mutex::new(memory),
+            sync_state: Mutex::new(memory),
             report: Mutex::new(report),
-            beating: RwLock::default(),
+            heartbeat_lock: RwLock::default(),
             comparing_namespaces: tokio::sync::Mutex::default(),
             reporting: tokio::sync::Mutex::default(),
             progress: Mutex::default(),
@@ -110,24 +110,24 @@ impl SyncWorker {
 
     /// A poisoned lock is ignored: no code can panic while it is held.
     pub(super) fn lock_sync_state(&self) -> MutexGuard<'_, SyncState> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sync_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn report(&self) -> MutexGuard<'_, SyncReport> {
         self.report.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn progress(&self) -> MutexGuard<'_, Progress> {
+    pub(super) fn progress(&self) -> MutexGuard<'_, SyncProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Monotonic time, in milliseconds.
     pub(super) fn now_ms(&self) -> u64 {
-        self.parts.registry.discovery.now_ms()
+        self.services.registry.discovery.now_ms()
     }
 
     /// ID of this cluster, which is written to the metadata of the instances that it syncs to the remote registry.
     pub(super) fn cluster_id(&self) -> &str {
-        self.parts.follow.node.cluster_id()
+        self.services.follow.node.cluster_id()
     }
 }

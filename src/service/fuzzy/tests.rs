@@ -19,17 +19,17 @@ fn pattern_request(known: &[&str], initializing: bool) -> PatternWatchRequest<Co
         pattern: FuzzyPattern::parse(MATCH_ALL_PATTERN).expect("a pattern"),
         known: keys(known),
         initializing,
-        asked: ReadIndexBatcher::default().now(),
+        read_point: ReadIndexBatcher::default().read_point(),
     }
 }
 
 /// A push that was sent: its subject, its content, and the configs that it reports.
-type SentPush = (FuzzySubject<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
+type SentPush = (FuzzyPushKey<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
 
 /// Sends everything that is due; `there` are the existing names.
 fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>) -> Vec<SentPush> {
     let mut sent = Vec::new();
-    while let Some((subject, _)) = teller.outbox.take() {
+    while let Some((subject, _)) = teller.outbox.take_next_push() {
         match teller.build_notice(&subject, |key| there.contains(key)) {
             Some((notice, notified)) => sent.push((subject, notice, notified)),
             None => teller.outbox.cancel_sent_push(&subject),
@@ -40,7 +40,7 @@ fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<Confi
 
 fn ack(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>, push: SentPush) {
     let ended = teller.on_push_result(&push.0, push.2, true, |key| there.contains(key));
-    assert_eq!(ended, PushFailureAction::Rests);
+    assert_eq!(ended, PushFailureAction::RetryLater);
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,7 +147,7 @@ async fn changes_are_pushed_once_with_current_state() {
     let (subject, _, notified) = pushes.remove(0);
     assert_eq!(
         teller.on_push_result(&subject, notified, false, |_| false),
-        PushFailureAction::Rests
+        PushFailureAction::RetryLater
     );
     there.insert(key("b"));
     teller
@@ -236,7 +236,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
     teller.on_name_change(&key("b1"), true);
     assert_eq!(notified(&mut teller, &there), []);
 
-    assert!(teller.set_visible(MATCH_ALL_PATTERN, only("b*")).is_some());
+    assert!(teller.set_visibility(MATCH_ALL_PATTERN, only("b*")).is_some());
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
     assert_eq!(notified(&mut teller, &there), [change("b1", true)]);
     let there = keys(&["b1"]);
@@ -245,7 +245,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
 
     assert!(
         teller
-            .set_visible(MATCH_ALL_PATTERN, VisibilityFilter::everything())
+            .set_visibility(MATCH_ALL_PATTERN, VisibilityFilter::everything())
             .is_some()
     );
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);

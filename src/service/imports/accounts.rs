@@ -30,8 +30,8 @@ impl Access {
     pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
-            let why = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
-            return Err(Error::Invalid(why));
+            let reason = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
+            return Err(Error::Invalid(reason));
         }
         let password = PasswordHash::from_imported_hash(&it.password)
             .map_err(|error| Error::Invalid(error.to_string()))?;
@@ -51,7 +51,7 @@ impl Access {
         });
         let (user, hash) = (it.user.as_str().into(), password.clone());
         let (outcome, edit) = match options.decide_step(differences) {
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(Outcome::Created) => {
                 (Outcome::Created, DirectoryEdit::CreateUser { user, password })
             }
@@ -71,8 +71,8 @@ impl Access {
         let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
         let write = self.accounts.apply_edit(edit, &options.caller);
         let mut done = options.write_unless_dry_run(outcome, write).await?;
-        if options.caller.routing.is_dry_run {
-            lock(&options.foreseen.users).insert(it.user.clone());
+        if options.caller.release_options.is_dry_run {
+            lock(&options.dry_run_accounts.users).insert(it.user.clone());
         }
         if is_guessable.unwrap_or(false) {
             // The default users of older Nacos and r-nacos versions have their name as password.
@@ -88,11 +88,11 @@ impl Access {
         if directory.has_binding(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
-        if directory.user(&it.user).is_none() && !lock(&options.foreseen.users).contains(&it.user) {
+        if directory.user(&it.user).is_none() && !lock(&options.dry_run_accounts.users).contains(&it.user) {
             return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
         }
-        if options.caller.routing.is_dry_run {
-            lock(&options.foreseen.roles).insert(it.role.clone());
+        if options.caller.release_options.is_dry_run {
+            lock(&options.dry_run_accounts.roles).insert(it.role.clone());
         }
         let edit = DirectoryEdit::Bind {
             role: it.role.as_str().into(),
@@ -123,7 +123,7 @@ impl Access {
             return Ok(Outcome::Equal.into());
         }
         let has_users = self.directory().users_with_role(&it.role).next().is_some();
-        if !has_users && !lock(&options.foreseen.roles).contains(&it.role) {
+        if !has_users && !lock(&options.dry_run_accounts.roles).contains(&it.role) {
             return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
         let edit = DirectoryEdit::Grant {

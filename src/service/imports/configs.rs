@@ -8,7 +8,7 @@ use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::base::outcome::table_read_error;
-use crate::service::config::{Configs, NewConfig, NewGray, RawConfigName};
+use crate::service::config::{Configs, NewConfig, NewGrayVersion, RawConfigName};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
@@ -81,7 +81,7 @@ impl Configs {
             None
         };
         let Some(beta) = stopped else { return Ok(done) };
-        let (outcome, why) = if options.overwrites {
+        let (outcome, reason) = if options.overwrites {
             options
                 .write_unless_dry_run(Outcome::Changed, self.remove(key, beta, &options.caller))
                 .await?;
@@ -92,7 +92,7 @@ impl Configs {
                 "the beta release was stopped in the source registry but is still active locally",
             )
         };
-        let notes = [done.why.as_str(), why]
+        let notes = [done.why.as_str(), reason]
             .into_iter()
             .filter(|note| !note.is_empty());
         Ok(ItemImportResult::new(
@@ -103,7 +103,7 @@ impl Configs {
 
     /// The beta version of a config, if it was last published by an import.
     async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::VersionSelector>> {
-        if self.beta(key).is_none() {
+        if self.beta_version(key).is_none() {
             return Ok(None);
         }
         let (state, key) = (Arc::clone(&self.state), key.clone());
@@ -116,10 +116,10 @@ impl Configs {
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)?;
         let is_beta = |variant: &config::VersionSelector| matches!(variant, config::VersionSelector::Gray { name, .. } if &**name == "beta");
-        let newest = changes.items.into_iter().find(|change| is_beta(&change.variant));
+        let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
         Ok(newest
             .filter(|change| is_import_message(&change.message))
-            .map(|change| change.variant))
+            .map(|change| change.version))
     }
 
     async fn import_stable_version(
@@ -139,7 +139,7 @@ impl Configs {
         let here = here.map(|entry| entry.md5).zip(known);
         let differences = describe_differences(here, &it.content, &Attributes::from(&wanted));
         let outcome = match options.decide_step(differences) {
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
         let mut notes = Vec::new();
@@ -199,13 +199,13 @@ impl Configs {
             differences = Some("the local copy differs: rule".to_owned());
         }
         let outcome = match options.decide_step(differences) {
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
         let new = NewConfig {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
-            gray: Some(NewGray {
+            gray: Some(NewGrayVersion {
                 name: &it.variant,
                 kind: &it.rule.kind,
                 version: &it.rule.version,

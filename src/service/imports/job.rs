@@ -45,11 +45,11 @@ const STATUS_FILE: &str = "import";
 pub struct ImportJobs {
     importer: Arc<Importer>,
     node: Arc<ThisNode>,
-    others: PeerQuerier,
+    peers: PeerQuerier,
     stopping: Shutdown,
     newest: Mutex<Option<Arc<Job>>>,
     /// The latest job from before this process started.
-    earlier: Option<JobStatus>,
+    persisted_status: Option<JobStatus>,
 }
 
 /// An import and its progress.
@@ -60,13 +60,13 @@ struct Job {
     started_ms: i64,
     /// Signalled when the job is cancelled.
     cancelled: Shutdown,
-    progress: Mutex<Progress>,
+    progress: Mutex<JobProgress>,
 }
 
 #[derive(Debug)]
-struct Progress {
+struct JobProgress {
     state: State,
-    intake: ImportBatcher,
+    batcher: ImportBatcher,
     /// Number of configs whose local content differs from the source after the import.
     differing: usize,
     /// End time, as Unix time in milliseconds; 0 while the job is running.
@@ -128,10 +128,10 @@ impl ImportJobs {
         ImportJobs {
             importer,
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             stopping: shared.stopping.clone(),
             newest: Mutex::default(),
-            earlier: load_job_status(shared.node.data_dir()),
+            persisted_status: load_job_status(shared.node.data_dir()),
         }
     }
 
@@ -177,12 +177,12 @@ impl ImportJobs {
         }
         let job = Arc::new(Job {
             source: source.to_string(),
-            dry_run: options.caller.routing.is_dry_run,
+            dry_run: options.caller.release_options.is_dry_run,
             started_ms: clock::wall_ms(),
             cancelled: self.stopping.child(),
-            progress: Mutex::new(Progress {
+            progress: Mutex::new(JobProgress {
                 state: State::Running,
-                intake: ImportBatcher::new(wanted.clone(), Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX)),
+                batcher: ImportBatcher::new(wanted.clone(), Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX)),
                 differing: 0,
                 ended_ms: 0,
             }),
@@ -215,7 +215,7 @@ impl ImportJobs {
     pub(in crate::service) fn local_status(&self) -> Option<JobStatus> {
         match self.lock_latest_job().clone() {
             Some(job) => Some(job.status(self.node.id())),
-            None => self.earlier.clone(),
+            None => self.persisted_status.clone(),
         }
     }
 
@@ -226,7 +226,7 @@ impl ImportJobs {
             return here;
         }
         let there = self
-            .others
+            .peers
             .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
@@ -236,13 +236,13 @@ impl ImportJobs {
     /// Cancels the running job on any node. Items that were already written are kept.
     pub async fn cancel(&self) {
         if !self.cancel_local() {
-            let _were_running: Vec<bool> = self.others.query_connected(&PeerQuery::CancelImport {}).await;
+            let _were_running: Vec<bool> = self.peers.query_connected(&PeerQuery::CancelImport {}).await;
         }
     }
 }
 
 impl Job {
-    fn progress(&self) -> MutexGuard<'_, Progress> {
+    fn progress(&self) -> MutexGuard<'_, JobProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -270,10 +270,10 @@ impl Job {
         let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
         self.progress()
-            .intake
+            .batcher
             .report
             .notices
-            .remove(&importer.satisfied_topics());
+            .remove(&importer.suppressed_warning_topics());
         if is_running && read.is_ok() && taken.is_ok() {
             self.report_local_only_configs(importer).await?;
         }
@@ -285,7 +285,7 @@ impl Job {
             .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
         {
             let aliases =
-                migration::sync_base::previous_source_ids(&base, &self.progress().intake.report.md5s);
+                migration::sync_base::previous_source_ids(&base, &self.progress().batcher.report.md5s);
             importer
                 .follow
                 .merge_bases(&aliases, registry)
@@ -305,7 +305,7 @@ impl Job {
         let ids: BTreeSet<_> = {
             let progress = self.progress();
             let ids: BTreeSet<_> = progress
-                .intake
+                .batcher
                 .report
                 .md5s
                 .keys()
@@ -315,14 +315,14 @@ impl Job {
         };
         let here = tokio::task::spawn_blocking(move || importer.configs.list_config_names(&ids));
         let here = here.await.map_err(|error| error.to_string())?;
-        self.progress().intake.report.add_target_only_configs(here);
+        self.progress().batcher.report.add_target_only_configs(here);
         Ok(())
     }
 
     /// Compares the content of all source configs with the current local content.
     async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
-        let mut report = self.progress().intake.report.for_comparison();
+        let mut report = self.progress().batcher.report.for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
             report.compare(|name| importer.configs.content_md5_hex(name));
             report.differing.unwrap_or_default()
@@ -331,7 +331,7 @@ impl Job {
         let mut progress = self.progress();
         progress.differing = differing.len();
         differing.truncate(ITEMS_PER_OUTCOME_MAX);
-        progress.intake.report.differing = Some(differing);
+        progress.batcher.report.differing = Some(differing);
         Ok(())
     }
 
@@ -343,8 +343,8 @@ impl Job {
     ) -> std::result::Result<(), String> {
         while let Some(found) = found.recv().await {
             let (batch, taken) = {
-                let intake = &mut self.progress().intake;
-                (intake.push_event(found), intake.taken)
+                let intake = &mut self.progress().batcher;
+                (intake.push_event(found), intake.received)
             };
             if taken > ITEMS_MAX {
                 return Err(format!(
@@ -352,26 +352,26 @@ impl Job {
                 ));
             }
             if let Some(batch) = batch {
-                self.write(importer, batch, options).await?;
+                self.import_batch(importer, batch, options).await?;
             }
         }
-        let rest = self.progress().intake.flush_remaining();
+        let rest = self.progress().batcher.flush_remaining();
         for batch in rest {
-            self.write(importer, batch, options).await?;
+            self.import_batch(importer, batch, options).await?;
         }
         Ok(())
     }
 
-    async fn write(
+    async fn import_batch(
         &self,
         importer: &Importer,
         batch: Batch,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (items, shown) = batch.into_parts();
-        let results = write(importer, items, options).await;
+        let results = import_with_retry(importer, items, options).await;
         let results = results.map_err(|error| error.to_string())?;
-        self.progress().intake.record_results(shown, results);
+        self.progress().batcher.record_results(shown, results);
         Ok(())
     }
 
@@ -386,12 +386,12 @@ impl Job {
         };
         let why = done.and_then(std::result::Result::err);
         tracing::info!(source = self.source, state = ?progress.state, why, "import finished");
-        progress.intake.report.broken_off = why;
+        progress.batcher.report.abort_reason = why;
     }
 
     fn status(&self, node: u64) -> JobStatus {
         let progress = self.progress();
-        let intake = &progress.intake;
+        let intake = &progress.batcher;
         let report = if progress.state == State::Running {
             intake.report.counts_json(self.dry_run)
         } else {
@@ -403,7 +403,7 @@ impl Job {
             source: self.source.clone(),
             started_ms: self.started_ms,
             ended_ms: progress.ended_ms,
-            taken: intake.taken,
+            taken: intake.received,
             configs: intake.report.md5s.len(),
             configs_expected: intake.expected,
             left_out: intake.report.skipped_count(),
@@ -434,7 +434,7 @@ fn store_job_status(dir: &Path, status: &JobStatus) -> std::io::Result<()> {
     })
 }
 
-async fn write(
+async fn import_with_retry(
     importer: &Importer,
     items: Vec<Item>,
     options: &ImportOptions,

@@ -17,7 +17,7 @@ impl Importer {
             false => format!("the local copy differs: {}", all.join(", ")),
         });
         let outcome = match options.decide_step(differences) {
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
         match self

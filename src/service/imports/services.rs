@@ -14,7 +14,7 @@ use domain::model::ServiceKey;
 use domain::naming::{ClusterMetadata, Metadata, ServiceMetadata};
 use engine::error::Result;
 
-fn key(name: &Name) -> Result<ServiceKey> {
+fn parse_service_key(name: &Name) -> Result<ServiceKey> {
     ServiceName {
         namespace: Some(&name.namespace),
         group: Some(&name.group),
@@ -23,7 +23,7 @@ fn key(name: &Name) -> Result<ServiceKey> {
     .key()
 }
 
-fn metadata(pairs: BTreeMap<String, String>) -> Metadata {
+fn to_metadata(pairs: BTreeMap<String, String>) -> Metadata {
     pairs.into_iter().collect()
 }
 
@@ -53,14 +53,14 @@ impl ComparedServiceSettings {
             .iter()
             .map(|(name, set)| (name.to_string(), normalize_cluster_metadata(set)));
         ComparedServiceSettings {
-            protect_threshold: here.set.protect_threshold,
+            protect_threshold: here.settings.protect_threshold,
             selector: ServiceSettings::normalize_selector(
-                &serde_json::from_str(&here.set.selector).unwrap_or_default(),
+                &serde_json::from_str(&here.settings.selector).unwrap_or_default(),
             ),
             clusters: clusters
                 .filter(|(_, set)| *set != default_cluster_metadata())
                 .collect(),
-            metadata: here.set.metadata,
+            metadata: here.settings.metadata,
         }
     }
 }
@@ -74,7 +74,7 @@ impl ServiceRegistry {
         may_await: bool,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let (service, ephemeral) = (key(&it.name)?, it.ephemeral);
+        let (service, ephemeral) = (parse_service_key(&it.name)?, it.ephemeral);
         let (mut wanted, mut notes) = self.supported_settings(it)?;
         let here = self
             .describe(&service)
@@ -88,8 +88,8 @@ impl ServiceRegistry {
             false => "the existing service has different settings".to_owned(),
         });
         let outcome = match options.decide_step(differences) {
-            ImportStep::Stay(done) if done.outcome == Outcome::Equal => Outcome::Equal,
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) if done.outcome == Outcome::Equal => Outcome::Equal,
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
         if outcome != Outcome::Equal && ephemeral && !may_await {
@@ -100,7 +100,7 @@ impl ServiceRegistry {
             );
         }
         let done = ItemImportResult::new(outcome, notes.join("; "));
-        if outcome == Outcome::Equal || options.caller.routing.is_dry_run {
+        if outcome == Outcome::Equal || options.caller.release_options.is_dry_run {
             return Ok(done);
         }
         let set = ServiceMetadata {
@@ -134,7 +134,7 @@ impl ServiceRegistry {
         let mut notes = Vec::new();
         let mut wanted = ComparedServiceSettings {
             protect_threshold: it.protect_threshold,
-            metadata: metadata(it.metadata),
+            metadata: to_metadata(it.metadata),
             ..ComparedServiceSettings::default()
         };
         check_metadata(&wanted.metadata, self.metadata_length_max())?;
@@ -157,7 +157,7 @@ impl ServiceRegistry {
             check_port: it.check_port,
             use_instance_port: it.use_instance_port,
             checker: admin::validate_health_checker(&it.checker)?,
-            metadata: metadata(it.metadata),
+            metadata: to_metadata(it.metadata),
         };
         check_metadata(&set.metadata, self.metadata_length_max())?;
         Ok(normalize_cluster_metadata(&set))
@@ -168,14 +168,14 @@ impl ServiceRegistry {
         it: Instance,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let service = key(&it.name)?;
+        let service = parse_service_key(&it.name)?;
         let new = NewInstance {
             ip: it.ip.into(),
             port: it.port,
             cluster: it.cluster.into(),
             weight: Some(it.weight),
             enabled: Some(it.enabled),
-            metadata: metadata(it.metadata),
+            metadata: to_metadata(it.metadata),
         };
         let (endpoint, instance) = new.check(self.metadata_length_max())?;
         let here = self.instance(&service, &endpoint).ok();
@@ -184,7 +184,7 @@ impl ServiceRegistry {
             false => "the existing instance has a different weight, state or metadata".to_owned(),
         });
         match options.decide_step(differences) {
-            ImportStep::Stay(done) => Ok(done),
+            ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(outcome) => {
                 let write =
                     self.register_persistent(service, endpoint, instance, it.healthy, &options.caller);

@@ -12,7 +12,7 @@ use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
-use migration::live_server::{self, Kind};
+use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_transfer};
 use migration::source::{Result, SourceError, read_blocking};
 
@@ -24,7 +24,7 @@ pub struct ImportSource(ImportSourceKind);
 
 enum ImportSourceKind {
     /// A running server.
-    Running(Box<Route>, Credentials, Kind),
+    LiveServer(Box<Route>, Credentials, SourceProduct),
     /// A running r-nacos that returns a transfer file for this token.
     Backup(Box<Route>, String),
     /// A transfer file of r-nacos.
@@ -34,7 +34,7 @@ enum ImportSourceKind {
 impl fmt::Display for ImportSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            ImportSourceKind::Running(route, ..) | ImportSourceKind::Backup(route, _) => {
+            ImportSourceKind::LiveServer(route, ..) | ImportSourceKind::Backup(route, _) => {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             ImportSourceKind::File(_) => f.write_str("a transfer file"),
@@ -50,10 +50,10 @@ impl ImportSource {
     pub fn from_server(
         url: &str,
         login: Credentials,
-        kind: Kind,
+        kind: SourceProduct,
     ) -> std::result::Result<ImportSource, ClientError> {
         let route = Route::direct(client::nacos_url(url)?);
-        Ok(ImportSource(ImportSourceKind::Running(
+        Ok(ImportSource(ImportSourceKind::LiveServer(
             Box::new(route),
             login,
             kind,
@@ -76,7 +76,7 @@ impl ImportSource {
 
     /// Whether the source is a running server, which lists all its configs.
     pub(super) fn is_running_server(&self) -> bool {
-        matches!(self.0, ImportSourceKind::Running(..))
+        matches!(self.0, ImportSourceKind::LiveServer(..))
     }
 
     /// Sends the selected items to `out`, until the receiver is dropped.
@@ -87,7 +87,7 @@ impl ImportSource {
         out: Sender<SourceEvent>,
     ) -> Result<()> {
         match self.0 {
-            ImportSourceKind::Running(route, login, kind) => {
+            ImportSourceKind::LiveServer(route, login, kind) => {
                 let address = without_credentials(&format!("{:?}", route.url));
                 let mut client = Client::new(Transport::with_route(*route, login)?);
                 if is_same_cluster(&mut client, node.cluster_id()).await {
@@ -98,8 +98,8 @@ impl ImportSource {
                 live_server::read(&mut client, kind, wanted, &out).await
             }
             ImportSourceKind::Backup(route, token) => {
-                let unstored = |why: &dyn fmt::Display| {
-                    SourceError::Unreadable(format!("failed to store the backup of the source: {why}"))
+                let unstored = |reason: &dyn fmt::Display| {
+                    SourceError::Unreadable(format!("failed to store the backup of the source: {reason}"))
                 };
                 let mut room = BACKUP_SIZE_LIMITS.iter();
                 let room = room.find_map(|bytes| {

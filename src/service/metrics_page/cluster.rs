@@ -2,7 +2,7 @@
 
 use raft::{DiskSpaceLevel, Index, RoleKind};
 
-use engine::cluster::{LaneView, MessageClass, PeerView};
+use engine::cluster::{LaneStatus, MessageClass, PeerConnectionStatus};
 use engine::consensus::{NodeStatus, QueueLengths};
 use engine::metrics::{Page, names};
 
@@ -100,8 +100,8 @@ pub(in crate::service) fn render_queue_metrics(page: &mut Page, queues: &QueueLe
 }
 
 /// Metrics of the peer connections. If a node ID is known with two incarnations, the newer one is shown.
-pub(in crate::service) fn render_peer_metrics(page: &mut Page, peers: &[PeerView], unknown: u64) {
-    let mut shown: Vec<(String, &PeerView)> = Vec::new();
+pub(in crate::service) fn render_peer_metrics(page: &mut Page, peers: &[PeerConnectionStatus], unknown: u64) {
+    let mut shown: Vec<(String, &PeerConnectionStatus)> = Vec::new();
     for peer in peers {
         let id = peer.id.to_string();
         shown.retain(|(earlier, _)| *earlier != id);
@@ -127,14 +127,14 @@ pub(in crate::service) fn render_peer_metrics(page: &mut Page, peers: &[PeerView
         page.add_integer(&names::PEER_FAILED_DIALS, &[("peer", id)], peer.failed_dials);
     }
     for (id, peer) in &shown {
-        let in_clear_text = u64::from(peer.clear_text.is_some());
+        let in_clear_text = u64::from(peer.plaintext_reason.is_some());
         page.add_integer(&names::PEER_CLEAR_TEXT, &[("peer", id)], in_clear_text);
     }
     page.add_integer(&names::PEER_UNKNOWN, &[], unknown);
 }
 
 /// A metric, and the function that reads it from the statistics of one message class of a peer connection.
-type MessageClassMetric = (&'static names::Family, fn(&LaneView) -> u64);
+type MessageClassMetric = (&'static names::Family, fn(&LaneStatus) -> u64);
 
 fn message_class_label(class: MessageClass) -> &'static str {
     match class {

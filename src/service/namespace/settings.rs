@@ -47,13 +47,13 @@ pub struct SettingsChange {
 
 impl Services {
     /// The settings of each namespace in which the caller has any read permission.
-    pub fn namespace_settings(&self, rights: &CallerPermissions) -> Vec<NamespaceSettingsView> {
+    pub fn namespace_settings(&self, permissions: &CallerPermissions) -> Vec<NamespaceSettingsView> {
         let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
         let readable = self
             .namespaces
             .all()
             .into_iter()
-            .filter(|one| rights.can_read_namespace(&one.id));
+            .filter(|one| permissions.can_read_namespace(&one.id));
         let shown = readable.map(|namespace| {
             let settings = documents.get::<Settings>(&namespace.id);
             let syntax = documents.get::<syntax::Rules>(&namespace.id);

@@ -83,7 +83,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
-        if self.kind(&service) == Some(Kind::Ephemeral) {
+        if self.service_kind(&service) == Some(Kind::Ephemeral) {
             return Err(wrong_kind_error(&named, Kind::Ephemeral));
         }
         let persistent = StoredInstance {
@@ -141,22 +141,22 @@ impl ServiceRegistry {
     pub async fn create_service(
         &self,
         service: ServiceKey,
-        set: ServiceMetadata,
+        settings: ServiceMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        check_threshold(&set)?;
+        check_threshold(&settings)?;
         let exists = naming_rejection_error(
             NamingRejection::ServiceExists,
             format!("specified service {} already exists!", service.grouped_name()),
         );
-        if self.kind(&service).is_some() {
+        if self.service_kind(&service).is_some() {
             return Err(exists);
         }
         match self
             .log
             .propose(
                 caller,
-                Command::Naming(NamingCommand::ServiceCreate { service, set }),
+                Command::Naming(NamingCommand::ServiceCreate { service, settings }),
             )
             .await?
         {
@@ -173,20 +173,20 @@ impl ServiceRegistry {
     pub async fn update_service(
         &self,
         service: ServiceKey,
-        mut set: ServiceMetadata,
+        mut settings: ServiceMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        check_threshold(&set)?;
+        check_threshold(&settings)?;
         let named = service.grouped_name().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
             return Err(service_not_found(&service));
         };
-        set.ephemeral = kind == Kind::Ephemeral;
+        settings.ephemeral = kind == Kind::Ephemeral;
         match self
             .log
             .propose(
                 caller,
-                Command::Naming(NamingCommand::ServicePut { service, set }),
+                Command::Naming(NamingCommand::ServicePut { service, settings }),
             )
             .await?
         {
@@ -220,10 +220,10 @@ impl ServiceRegistry {
         {
             return Err(not_empty);
         }
-        if self.kind(&service).is_none() {
+        if self.service_kind(&service).is_none() {
             // The service was created implicitly by registrations, so it is not in the log. Create it there first, so
             // that its deletion reaches every node.
-            let set = ServiceMetadata {
+            let settings = ServiceMetadata {
                 ephemeral: kind == Kind::Ephemeral,
                 ..ServiceMetadata::default()
             };
@@ -232,7 +232,7 @@ impl ServiceRegistry {
                 .log
                 .propose(
                     caller,
-                    Command::Naming(NamingCommand::ServiceCreate { service, set }),
+                    Command::Naming(NamingCommand::ServiceCreate { service, settings }),
                 )
                 .await?
             {
@@ -262,7 +262,7 @@ impl ServiceRegistry {
         &self,
         service: ServiceKey,
         cluster: &str,
-        set: ClusterMetadata,
+        settings: ClusterMetadata,
         caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
@@ -275,7 +275,7 @@ impl ServiceRegistry {
         let command = Command::Naming(NamingCommand::ClusterPut {
             service,
             cluster: cluster.into(),
-            set,
+            settings,
             ephemeral: kind == Kind::Ephemeral,
         });
         match self.log.propose(caller, command).await? {
@@ -424,13 +424,13 @@ impl ServiceRegistry {
             let is_none = |set: &ClusterMetadata| matches!(Checker::parse(&set.checker), Ok(Checker::None));
             (place, cluster, set.is_some_and(is_none))
         });
-        let kind = self.kind(&service);
+        let kind = self.service_kind(&service);
         let is_ephemeral = kind == Some(Kind::Ephemeral);
         // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
             return Err(naming_rejection_error(
-                NamingRejection::Checked,
+                NamingRejection::HealthCheckEnabled,
                 format!(
                     "health check is still working, service: {}, cluster: {cluster}",
                     service.grouped_name(),
@@ -440,7 +440,7 @@ impl ServiceRegistry {
         if is_ephemeral {
             let named = service.grouped_name();
             return Err(naming_rejection_error(
-                NamingRejection::Checked,
+                NamingRejection::HealthCheckEnabled,
                 format!(
                     "{named} has ephemeral instances: their health depends on their clients and cannot be set \
                      manually"
@@ -484,7 +484,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
-        if self.kind(service) == Some(Kind::Persistent) {
+        if self.service_kind(service) == Some(Kind::Persistent) {
             self.log.check_locally_owned(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
@@ -494,9 +494,9 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(refusal @ ServiceRejection::TooLarge) => Err(naming_rejection_error(
+            Outcome::NamingRefused(rejection @ ServiceRejection::TooLarge) => Err(naming_rejection_error(
                 NamingRejection::Instance,
-                refusal.to_string(),
+                rejection.to_string(),
             )),
             other => Err(unexpected_outcome_error(other)),
         }
@@ -508,14 +508,14 @@ impl ServiceRegistry {
             .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
 
-    /// Same as [`Registry::listed_kind`].
+    /// Same as [`Registry::listed_service_kind`].
     fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
-            .with_registry(|registry, _| registry.listed_kind(service))
+            .with_registry(|registry, _| registry.listed_service_kind(service))
     }
 
     /// Whether a service is ephemeral or persistent; `None` if it has neither instances nor settings.
-    pub(in crate::service) fn kind(&self, service: &ServiceKey) -> Option<Kind> {
+    pub(in crate::service) fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
             .with_registry(|registry, _| registry.service_kind(service))
     }

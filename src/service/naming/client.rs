@@ -58,7 +58,7 @@ pub struct NamingClient {
     id: Arc<str>,
     discovery: Arc<Discovery>,
     stopping: Shutdown,
-    form: ResponseFormat,
+    format: ResponseFormat,
     /// When the client was registered.
     opened: Instant,
     watch: NamingWatch,
@@ -129,7 +129,7 @@ impl NamingClient {
             id: Arc::clone(&who.id),
             discovery: Arc::clone(discovery),
             stopping: stopping.clone(),
-            form: ResponseFormat::for_grpc_client(&who.agent),
+            format: ResponseFormat::for_grpc_client(&who.agent),
             opened: clock::now(),
             watch: push.register_client(who),
             has_deregistered: AtomicBool::new(false),
@@ -204,12 +204,12 @@ impl NamingClient {
     /// The response to a subscribe request. It must be sent immediately, because pushes are delayed for it only
     /// briefly.
     pub fn subscribe_response(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
-        let (state, json) = self.discovery.initial_response(service, filter, self.form);
+        let (state, json) = self.discovery.initial_response(service, filter, self.format);
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = state;
             subscription.held_until_us = self.earliest_push_us();
         }
-        let agent = &self.watcher().who.agent;
+        let agent = &self.watcher().client.agent;
         if !SDKS_USING_SUBSCRIBE_RESPONSE
             .iter()
             .any(|sdk| agent.starts_with(sdk))
@@ -323,7 +323,7 @@ impl NamingClient {
     /// see the instances.
     pub fn on_disconnect(&self) {
         self.end_subscriptions();
-        if self.stopping.has_begun() || bugs::keeps_instances() {
+        if self.stopping.has_begun() || bugs::keeps_dead_instances() {
             return;
         }
         match self.is_moving.load(Relaxed) {
@@ -333,14 +333,14 @@ impl NamingClient {
     }
 
     /// Records that the client was asked to move, so closing its connection does not mean that its instances are gone.
-    pub fn expect_move(&self) {
+    pub fn mark_redirected(&self) {
         self.is_moving.store(true, Relaxed);
     }
 
     fn retain_instances_during_move(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         discovery.update(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
-        self.stopping.spawn_while_running(async move {
+        self.stopping.spawn_until_shutdown(async move {
             tokio::time::sleep(MOVE_GRACE).await;
             while discovery.update(|registry, now_ms| registry.release_retained_batch(now_ms, &id)) {
                 tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
@@ -382,7 +382,7 @@ impl NamingClient {
                 .update(|registry, now_ms| registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE))
         };
         if some() {
-            self.stopping.spawn_while_running(async move {
+            self.stopping.spawn_until_shutdown(async move {
                 while some() {
                     tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
                 }
@@ -390,8 +390,8 @@ impl NamingClient {
         }
     }
 
-    pub(in crate::service) fn metrics(&self) -> &metrics::NamingPush {
-        &self.watch.push().metrics
+    pub(in crate::service) fn metrics(&self) -> &metrics::NamingPushMetrics {
+        &self.watch.naming_push().metrics
     }
 
     /// True once this node knows all instances of a service.
@@ -404,7 +404,7 @@ impl NamingClient {
     }
 
     /// The earliest time at which a change of the service may be pushed; `None` without a subscription.
-    pub(in crate::service) fn earliest_push(&self, service: &ServiceKey) -> Option<Instant> {
+    pub(in crate::service) fn earliest_push_time(&self, service: &ServiceKey) -> Option<Instant> {
         let held_until_us = self.subscriptions().get(service)?.held_until_us;
         Some(self.opened + Duration::from_micros(held_until_us))
     }
@@ -418,7 +418,7 @@ impl NamingClient {
             (Arc::clone(&subscription.filter), subscription.known)
         };
         self.discovery
-            .update_for_subscriber(service, &filter, self.form, known)
+            .update_for_subscriber(service, &filter, self.format, known)
     }
 
     /// Records that the client knows this state of the service.

@@ -64,7 +64,7 @@ impl Subscribers {
     /// IDs of all clients. Scans all services.
     pub fn client_ids(&self) -> BTreeSet<String> {
         let watchers = self.naming_push.watchers().into_iter();
-        let mut ids: BTreeSet<String> = watchers.map(|watcher| watcher.who.id.to_string()).collect();
+        let mut ids: BTreeSet<String> = watchers.map(|watcher| watcher.client.id.to_string()).collect();
         ids.extend(
             self.udp_push
                 .targets(clock::now())
@@ -84,7 +84,7 @@ impl Subscribers {
     /// # Errors
     /// There is no client with this ID.
     pub fn client_view(&self, id: &str) -> Result<NamingClientView> {
-        let mut who = self.find_watcher(id).map(|watcher| watcher.who.clone());
+        let mut who = self.find_watcher(id).map(|watcher| watcher.client.clone());
         let published = self.find_published_instances(id);
         let newest = published.iter().map(|(_, _, since)| since.0).max();
         let is_connection = !id.ends_with("#true") && !id.ends_with("#false");
@@ -128,7 +128,7 @@ impl Subscribers {
     pub fn subscribed_services(&self, id: &str) -> Result<Vec<(ServiceKey, NamingClientInfo)>> {
         if let Some(watcher) = self.find_watcher(id) {
             let services = self.naming_push.subscribed_services(id).into_iter();
-            return Ok(services.map(|service| (service, watcher.who.clone())).collect());
+            return Ok(services.map(|service| (service, watcher.client.clone())).collect());
         }
         let elsewhere = self.remote_client(id).unwrap_or_default();
         if elsewhere.is_cut {
@@ -152,12 +152,12 @@ impl Subscribers {
     fn remote_client(&self, id: &str) -> Option<NamingClientReport> {
         let question = PeerQuery::RegistryClient { id: id.to_owned() };
         let connected = self.registry.discovery.reachable_members();
-        let answers = self
-            .others
+        let responses = self
+            .peers
             .query_blocking::<Option<NamingClientReport>>(&question, |member| {
                 connected.contains(&member.id.0)
             });
-        answers.into_iter().find_map(|(_, client)| client.flatten())
+        responses.into_iter().find_map(|(_, client)| client.flatten())
     }
 
     /// A client of this node, for reporting to a peer.
@@ -174,7 +174,7 @@ impl Subscribers {
             services.push((names.0.to_owned(), names.1.to_owned(), names.2.to_owned()));
             bytes > RESPONSE_BYTES_MAX
         });
-        let who = &watcher.who;
+        let who = &watcher.client;
         Some(NamingClientReport {
             is_connected: true,
             ip: who.ip.to_string(),
@@ -222,7 +222,7 @@ impl Subscribers {
 
     fn find_watcher(&self, id: &str) -> Option<Arc<NamingWatcher>> {
         let mut watchers = self.naming_push.watchers().into_iter();
-        watchers.find(|watcher| *watcher.who.id == *id)
+        watchers.find(|watcher| *watcher.client.id == *id)
     }
 
     fn is_udp_subscriber(&self, id: &str) -> bool {
@@ -258,7 +258,7 @@ fn heartbeat_client_id(ip: impl std::fmt::Display, port: u16) -> String {
 
 fn publisher_client_id(Endpoint { ip, port, .. }: &Endpoint, publisher: &Publisher) -> String {
     match publisher {
-        Publisher::Beats => heartbeat_client_id(ip, *port),
+        Publisher::Heartbeats => heartbeat_client_id(ip, *port),
         Publisher::Persistent => format!("{ip}:{port}#false"),
         Publisher::Connection(id) => id.to_string(),
     }
@@ -269,7 +269,7 @@ fn publisher_client_id(Endpoint { ip, port, .. }: &Endpoint, publisher: &Publish
 fn has_client_id(endpoint: &Endpoint, publisher: &Publisher, id: &str) -> bool {
     let end = match publisher {
         Publisher::Connection(own) => return **own == *id,
-        Publisher::Beats => "#true",
+        Publisher::Heartbeats => "#true",
         Publisher::Persistent => "#false",
     };
     let place = id.strip_suffix(end).and_then(|place| place.rsplit_once(':'));
@@ -285,7 +285,7 @@ mod tests {
         let endpoint = Endpoint::new("10.0.0.1", 80, "c");
         let connection = Publisher::Connection("1_10.0.0.1_80".into());
         for (publisher, id) in [
-            (Publisher::Beats, "10.0.0.1:80#true"),
+            (Publisher::Heartbeats, "10.0.0.1:80#true"),
             (Publisher::Persistent, "10.0.0.1:80#false"),
             (connection, "1_10.0.0.1_80"),
         ] {

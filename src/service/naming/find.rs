@@ -22,13 +22,13 @@ pub struct MachineInstance {
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
     /// The instance as consumers see it.
-    pub seen: InstanceView,
+    pub view: InstanceView,
     /// Number of the service's instances on other machines that can receive traffic.
-    pub others: usize,
+    pub available_elsewhere: usize,
     /// Time at which the instance is re-enabled automatically, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
     /// Whether the instance was disabled by an operator rather than by its application.
-    pub is_taken_out: bool,
+    pub is_offline: bool,
 }
 
 /// Result of a service search.
@@ -40,11 +40,11 @@ pub struct FoundServices {
     /// Total number of matching services.
     pub count: usize,
     /// Number of matching services with problems, which are listed first.
-    pub troubled: usize,
+    pub unhealthy: usize,
     /// Number of instances in the matching services.
     pub instances: usize,
     /// Number of instances that were taken offline.
-    pub out: usize,
+    pub offline: usize,
 }
 
 /// Selects one or more machines. Host names are case-insensitive, as in DNS.
@@ -52,9 +52,9 @@ pub struct FoundServices {
 pub struct MachineFilter<'a> {
     text: &'a str,
     /// Whether the address must match exactly. `10.0.0.1` must not match `10.0.0.12`.
-    is_whole: bool,
+    is_exact: bool,
     /// If true, selects only instances that were taken offline.
-    only_out: bool,
+    only_offline: bool,
 }
 
 impl<'a> MachineFilter<'a> {
@@ -62,32 +62,32 @@ impl<'a> MachineFilter<'a> {
     pub fn exact(text: &'a str) -> MachineFilter<'a> {
         MachineFilter {
             text,
-            is_whole: true,
-            only_out: false,
+            is_exact: true,
+            only_offline: false,
         }
     }
 
     /// Like [`MachineFilter::exact`] if the text is an IP address, with or without a port. Otherwise selects all whose
     /// `address:port` contains the text.
     pub fn from_search(text: &'a str) -> MachineFilter<'a> {
-        let is_whole = address::parse_ip(address::split_host_port(text).0).is_some();
+        let is_exact = address::parse_ip(address::split_host_port(text).0).is_some();
         MachineFilter {
             text,
-            is_whole,
-            only_out: false,
+            is_exact,
+            only_offline: false,
         }
     }
 
     /// Restricts the selection to instances that were taken offline.
     pub fn only_offline(self) -> MachineFilter<'a> {
         MachineFilter {
-            only_out: true,
+            only_offline: true,
             ..self
         }
     }
 
     fn matches(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
-        if self.is_whole {
+        if self.is_exact {
             let (host, port) = address::split_host_port(self.text);
             return port.is_none_or(|port| port == endpoint.port) && address::same_host(&endpoint.ip, host);
         }
@@ -121,9 +121,9 @@ impl ServiceRegistry {
         all.sort_by(|one, other| (one.state(), &one.service).cmp(&(other.state(), &other.service)));
         FoundServices {
             count: all.len(),
-            troubled: all.partition_point(|listed| listed.state() < ServiceState::Fine),
-            instances: all.iter().map(|listed| listed.tally.instances).sum(),
-            out: all.iter().map(|listed| listed.tally.out).sum(),
+            unhealthy: all.partition_point(|listed| listed.state() < ServiceState::Healthy),
+            instances: all.iter().map(|listed| listed.counts.instances).sum(),
+            offline: all.iter().map(|listed| listed.counts.offline).sum(),
             listed: all.into_iter().skip(window.skip).take(window.take).collect(),
         }
     }
@@ -137,7 +137,7 @@ impl ServiceRegistry {
         machines: MachineFilter<'_>,
         visible: &VisibilityFilter,
     ) -> Result<Vec<MachineInstance>> {
-        let most = if machines.is_whole {
+        let max = if machines.is_exact {
             usize::MAX
         } else {
             INSTANCES_MAX
@@ -147,42 +147,42 @@ impl ServiceRegistry {
         let mut matches = |endpoint: &Endpoint| machines.matches(endpoint, &mut buffer);
         self.scan_all(|registry: &Registry, service| {
             // Nearly all services have no matching instance, so check that first.
-            if found.len() > most
+            if found.len() > max
                 || !registry.endpoints(service).any(&mut matches)
                 || !visible.is_visible(&Resource::service(service))
             {
                 return;
             }
-            let is_meant = |seen: &InstanceView| !machines.only_out || !seen.instance.enabled;
-            if !registry.instances(service).any(|(_, seen)| is_meant(&seen)) {
+            let is_meant = |view: &InstanceView| !machines.only_offline || !view.instance.enabled;
+            if !registry.instances(service).any(|(_, view)| is_meant(&view)) {
                 return;
             }
-            let takes_traffic = |seen: &InstanceView| seen.healthy && seen.instance.enabled;
-            let others = registry
+            let takes_traffic = |view: &InstanceView| view.healthy && view.instance.enabled;
+            let available_elsewhere = registry
                 .instances(service)
-                .filter(|(endpoint, seen)| takes_traffic(seen) && !(is_meant(seen) && matches(endpoint)))
+                .filter(|(endpoint, view)| takes_traffic(view) && !(is_meant(view) && matches(endpoint)))
                 .count();
-            for (endpoint, seen) in registry.instances(service) {
-                if is_meant(&seen) && matches(endpoint) {
+            for (endpoint, view) in registry.instances(service) {
+                if is_meant(&view) && matches(endpoint) {
                     let set = registry.operator_settings(service);
                     let set = set.and_then(|set| set.instances.get(endpoint));
                     found.push(MachineInstance {
                         until_ms: set.and_then(|set| set.until_ms),
-                        is_taken_out: set.is_some_and(|set| set.enabled == Some(false)),
+                        is_offline: set.is_some_and(|set| set.enabled == Some(false)),
                         service: service.clone(),
                         endpoint: endpoint.clone(),
-                        others,
-                        seen,
+                        available_elsewhere,
+                        view,
                     });
                 }
             }
         });
-        if found.len() > most && machines.text.is_empty() {
+        if found.len() > max && machines.text.is_empty() {
             return Err(Error::Invalid(format!(
                 "more than {INSTANCES_MAX} instances are offline: filter by part of the address"
             )));
         }
-        if found.len() > most {
+        if found.len() > max {
             return Err(Error::Invalid(format!(
                 "more than {INSTANCES_MAX} instances have '{}' in their address: enter a more specific address",
                 machines.text

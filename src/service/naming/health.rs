@@ -12,7 +12,7 @@ use super::ServiceRegistry;
 use crate::service::base::shared::SharedDependencies;
 use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
 use domain::model::{Endpoint, ServiceKey};
-use engine::probe::{InstanceKey, Probes};
+use engine::probe::{InstanceKey, ProbeRunner};
 
 /// Maximum number of instances, and total bytes of their names, in a peer query. For additional instances, only local
 /// details are shown.
@@ -70,8 +70,8 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct HealthReports {
     registry: Arc<ServiceRegistry>,
-    probes: Arc<Probes>,
-    others: PeerQuerier,
+    probes: Arc<ProbeRunner>,
+    peers: PeerQuerier,
 }
 
 impl HealthReports {
@@ -79,12 +79,12 @@ impl HealthReports {
     pub fn new(
         shared: &SharedDependencies,
         registry: Arc<ServiceRegistry>,
-        probes: Arc<Probes>,
+        probes: Arc<ProbeRunner>,
     ) -> HealthReports {
         HealthReports {
             registry,
             probes,
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
         }
     }
 
@@ -109,12 +109,12 @@ impl HealthReports {
         // An unreachable member would only delay the response.
         let connected = self.registry.discovery.reachable_members();
         let ask = self
-            .others
+            .peers
             .query_selected::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
         // Responding without the reports of other nodes is better than responding late.
         let others = tokio::time::timeout(PEER_TIMEOUT, ask).await.unwrap_or_default();
-        for (_, answer) in others {
-            for (report, other) in reports.iter_mut().zip(answer.unwrap_or_default()) {
+        for (_, response) in others {
+            for (report, other) in reports.iter_mut().zip(response.unwrap_or_default()) {
                 report.merge(other);
             }
         }
@@ -154,7 +154,7 @@ impl HealthReports {
             let checks = self.probes.last_checks(some);
             for (report, last) in reports.iter_mut().skip(checked).zip(checks) {
                 report.check = last.map(|(age, last)| CheckReport {
-                    age_ms: millis(age),
+                    age_ms: duration_to_ms(age),
                     error: last.failure.map(|failure| failure.to_string()),
                     failures: last.failures,
                 });
@@ -164,7 +164,7 @@ impl HealthReports {
     }
 }
 
-fn millis(age: Duration) -> u64 {
+fn duration_to_ms(age: Duration) -> u64 {
     u64::try_from(age.as_millis()).unwrap_or(u64::MAX)
 }
 

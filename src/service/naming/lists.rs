@@ -80,7 +80,7 @@ pub struct ListedService {
     /// Name of the service.
     pub service: ServiceKey,
     /// The service's numbers of instances and clusters.
-    pub tally: ServiceCounts,
+    pub counts: ServiceCounts,
     /// Protection threshold: if the fraction of healthy instances is at or below this, all are shown as healthy.
     pub protect_threshold: f64,
 }
@@ -93,23 +93,23 @@ pub enum ServiceState {
     /// Some instances are unhealthy.
     Failing,
     /// The service is healthy. Instances that were taken offline are not a problem.
-    Fine,
+    Healthy,
 }
 
 impl ListedService {
     /// Whether the service needs attention.
     pub fn state(&self) -> ServiceState {
-        match &self.tally {
+        match &self.counts {
             tally if tally.instances > 0 && tally.serving == 0 => ServiceState::Down,
             tally if tally.unhealthy_online_count() > 0 => ServiceState::Failing,
-            _ => ServiceState::Fine,
+            _ => ServiceState::Healthy,
         }
     }
 
     /// True if the protection threshold is reached.
-    pub fn is_protected(&self) -> bool {
-        let share = self.tally.healthy as f64 / self.tally.instances as f64;
-        self.protect_threshold > 0.0 && self.tally.instances > 0 && share <= self.protect_threshold
+    pub fn is_protect_threshold_reached(&self) -> bool {
+        let share = self.counts.healthy as f64 / self.counts.instances as f64;
+        self.protect_threshold > 0.0 && self.counts.instances > 0 && share <= self.protect_threshold
     }
 }
 
@@ -119,7 +119,7 @@ pub struct ServiceDescription {
     /// Name of the service.
     pub service: ServiceKey,
     /// The service's settings; the defaults if it was only created by registrations.
-    pub set: ServiceMetadata,
+    pub settings: ServiceMetadata,
     /// The service's clusters, including those with settings but without instances.
     pub clusters: BTreeMap<Arc<str>, ClusterMetadata>,
 }
@@ -278,10 +278,10 @@ impl ServiceRegistry {
                     clusters.insert(Arc::clone(&endpoint.cluster), default_cluster_metadata());
                 }
             }
-            let ephemeral = registry.listed_kind(service) == Some(domain::naming::Kind::Ephemeral);
+            let ephemeral = registry.listed_service_kind(service) == Some(domain::naming::Kind::Ephemeral);
             Some(ServiceDescription {
                 service: service.clone(),
-                set: overlay.service.unwrap_or(ServiceMetadata {
+                settings: overlay.service.unwrap_or(ServiceMetadata {
                     ephemeral,
                     ..ServiceMetadata::default()
                 }),
@@ -375,15 +375,15 @@ fn listed_service(registry: &Registry, service: &ServiceKey) -> ListedService {
     let clusters = registry
         .operator_settings(service)
         .map(|overlay| &overlay.clusters);
-    let mut tally = registry.service_counts(service);
+    let mut counts = registry.service_counts(service);
     // A cluster with settings counts even if it has no instances.
     if let Some(clusters) = clusters.filter(|clusters| !clusters.is_empty()) {
         let used = registry.instances(service).map(|(place, _)| &place.cluster);
-        tally.clusters = used.chain(clusters.keys()).collect::<BTreeSet<_>>().len();
+        counts.clusters = used.chain(clusters.keys()).collect::<BTreeSet<_>>().len();
     }
     ListedService {
         service: service.clone(),
-        tally,
+        counts,
         protect_threshold: set.map_or(0.0, |set| set.protect_threshold),
     }
 }
@@ -476,7 +476,7 @@ mod tests {
         assert_eq!(ListRange::from_page(0, 10), window(0, 10));
         assert_eq!(ListRange::from_page(-5, 10), window(0, 10));
         assert_eq!(ListRange::from_page(2, -1), window(0, 0));
-        let most = ListRange::from_page(i64::MAX, i64::MAX);
-        assert_eq!(most.skip, usize::MAX, "past every end");
+        let max = ListRange::from_page(i64::MAX, i64::MAX);
+        assert_eq!(max.skip, usize::MAX, "past every end");
     }
 }

@@ -56,7 +56,7 @@ pub struct LostService {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossResolution {
     /// The service has an instance again.
-    Returned,
+    Recovered,
     /// An operator dismissed the lost service.
     Dismissed,
 }
@@ -177,7 +177,7 @@ impl LostServices {
                 }
                 RegistryEvent::Appeared(service) => {
                     self.lock()
-                        .resolve_loss(service, clock::wall_ms(), LossResolution::Returned);
+                        .resolve_loss(service, clock::wall_ms(), LossResolution::Recovered);
                 }
                 _ => {}
             }
@@ -232,9 +232,9 @@ impl LostServices {
 
 impl Subscribers {
     /// Dismisses a lost service on all nodes.
-    pub async fn dismiss_lost(&self, service: &ServiceKey) {
+    pub async fn dismiss_lost_service(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
-        self.others
+        self.peers
             .broadcast(&PeerQuery::DismissLost(NamedService::from_key(service)))
             .await;
     }
@@ -310,8 +310,8 @@ mod tests {
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last_endpoint(), at_ms);
         }
-        list.resolve_loss(&service("quick"), 21, LossResolution::Returned);
-        list.resolve_loss(&service("a"), RECONNECT_GRACE_MS, LossResolution::Returned);
+        list.resolve_loss(&service("quick"), 21, LossResolution::Recovered);
+        list.resolve_loss(&service("a"), RECONNECT_GRACE_MS, LossResolution::Recovered);
         list.resolve_loss(&service("b"), 10 + RECONNECT_GRACE_MS, LossResolution::Dismissed);
         let told = |from_ms, now_ms| -> Vec<_> {
             let all = list.losses_since(from_ms, now_ms).into_iter();
@@ -322,7 +322,7 @@ mod tests {
             ("b".to_owned(), Some(LossResolution::Dismissed)),
             ("d".to_owned(), None),
         );
-        let a = ("a".to_owned(), Some(LossResolution::Returned));
+        let a = ("a".to_owned(), Some(LossResolution::Recovered));
         assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
         assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
         assert_eq!(told(0, 20 + RETENTION_MS), [d]);

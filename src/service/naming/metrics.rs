@@ -78,9 +78,9 @@ impl Subscribers {
             ephemeral_ip_port_client_count: beating,
             persistent_ip_port_client_count: persistent,
             responsible_client_count: connections + beating.min(own) + checked,
-            cpu: machine.load_share,
+            cpu: machine.load_ratio,
             load: machine.load,
-            mem: machine.memory_share,
+            mem: machine.memory_ratio,
         }
     }
 
@@ -95,9 +95,9 @@ impl Subscribers {
             (&names::NAMING_SERVICES, services),
             (&names::NAMING_INSTANCES, instances),
             (&names::NAMING_OWN_RECORDS, figures.own_records),
-            (&names::NAMING_COPIES, figures.copies),
-            (&names::NAMING_ANSWER_BYTES, figures.answer_bytes),
-            (&names::NAMING_UDP, self.udp_push.count()),
+            (&names::NAMING_COPIES, figures.replicated_records),
+            (&names::NAMING_ANSWER_BYTES, figures.response_cache_bytes),
+            (&names::NAMING_UDP, self.udp_push.subscription_count()),
             (&names::NAMING_FORWARDED, figures.forwarded),
             (&names::DISTRO_PEERS, figures.distro.peers),
             (&names::DISTRO_ABSENT, figures.distro.absent),

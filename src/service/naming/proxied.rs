@@ -25,7 +25,7 @@ pub struct ProxiedClients {
     /// Detects proxy failures. Never locked while the registry lock is held.
     proxies: Mutex<ProxyFailureDetector>,
     discovery: Arc<Discovery>,
-    others: PeerQuerier,
+    peers: PeerQuerier,
 }
 
 impl ProxiedClients {
@@ -35,7 +35,7 @@ impl ProxiedClients {
             networks: registry.settings.keep_lost.clone(),
             proxies: Mutex::default(),
             discovery: Arc::clone(&registry.discovery),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
         }
     }
 
@@ -83,7 +83,7 @@ impl ProxiedClients {
     pub async fn drop_retained_instances_cluster_wide(&self) -> usize {
         let here = self.drop_retained_instances_locally();
         let others = self
-            .others
+            .peers
             .query_connected::<usize>(&PeerQuery::DropKept {})
             .await;
         here + others.into_iter().sum::<usize>()

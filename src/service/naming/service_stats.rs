@@ -27,8 +27,8 @@ impl Subscribers {
     pub async fn service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let mut notes = self.local_service_stats(services);
         let question = PeerQuery::ServiceNotes(services.iter().map(NamedService::from_key).collect());
-        for answer in self.others.query_connected::<Vec<ServiceStats>>(&question).await {
-            for (note, other) in notes.iter_mut().zip(answer) {
+        for response in self.peers.query_connected::<Vec<ServiceStats>>(&question).await {
+            for (note, other) in notes.iter_mut().zip(response) {
                 note.subscribers += other.subscribers;
                 // The node that has registered an instance may know more than this one.
                 note.failing_since_ms = match (note.failing_since_ms, other.failing_since_ms) {

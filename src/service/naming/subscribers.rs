@@ -12,7 +12,7 @@ use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::metrics::PushState;
+use engine::metrics::PushStatistics;
 use engine::push::{NamingPush, UdpPush};
 use engine::shutdown::Shutdown;
 
@@ -82,7 +82,7 @@ pub(super) const RESPONSE_BYTES_MAX: usize = 6 << 20;
 #[derive(Debug)]
 pub struct Subscribers {
     pub(super) registry: Arc<ServiceRegistry>,
-    pub(super) others: PeerQuerier,
+    pub(super) peers: PeerQuerier,
     /// The services that clients subscribe to over gRPC.
     pub(in crate::service) naming_push: Arc<NamingPush>,
     /// Clients that are notified of changes of services over UDP.
@@ -105,7 +105,7 @@ impl Subscribers {
     ) -> Subscribers {
         Subscribers {
             registry,
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             naming_push,
             udp_push,
             lost,
@@ -124,7 +124,7 @@ impl Subscribers {
             first,
         };
         let mut all = self.local_subscribers(service, first);
-        for (_, others) in self.others.query::<SubscriberList>(&question).await {
+        for (_, others) in self.peers.query::<SubscriberList>(&question).await {
             let others = others.unwrap_or_default();
             all.count += others.count;
             all.is_cut |= others.is_cut;
@@ -168,12 +168,12 @@ impl Subscribers {
         });
         let over_grpc = self.naming_push.service_subscribers(service);
         let over_grpc = over_grpc.into_iter().map(|(watcher, filter)| Subscriber {
-            ip: watcher.who.ip.to_string(),
-            port: watcher.who.port,
-            agent: watcher.who.agent.to_string(),
-            app: watcher.who.app.to_string(),
+            ip: watcher.client.ip.to_string(),
+            port: watcher.client.port,
+            agent: watcher.client.agent.to_string(),
+            app: watcher.client.app.to_string(),
             clusters: filter.clusters.to_string(),
-            id: watcher.who.id.to_string(),
+            id: watcher.client.id.to_string(),
         });
         let mut all: Vec<_> = over_udp.chain(over_grpc).collect();
         all.sort();
@@ -181,13 +181,13 @@ impl Subscribers {
     }
 
     /// Statistics of pushes over gRPC and UDP. With `reset`, the average and maximum times are reset.
-    pub fn push_state(&self, reset: bool) -> PushState {
+    pub fn push_stats(&self, reset: bool) -> PushStatistics {
         self.naming_push.metrics.state(reset)
     }
 
     /// Number of subscriptions on this node.
     pub fn subscription_count(&self) -> usize {
         let (_clients, _services, watches) = self.naming_push.subscription_counts();
-        self.udp_push.count() + watches
+        self.udp_push.subscription_count() + watches
     }
 }

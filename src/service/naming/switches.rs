@@ -184,7 +184,7 @@ impl Default for Switches {
 
 impl Switches {
     /// Lowest version of an SDK that is notified over UDP.
-    pub fn push_version(&self, sdk: Sdk) -> &str {
+    pub fn min_push_version(&self, sdk: Sdk) -> &str {
         match sdk {
             Sdk::Java => &self.push_java_version,
             Sdk::Go => &self.push_go_version,
@@ -270,15 +270,15 @@ type SwitchValues = BTreeMap<Box<str>, Box<str>>;
 #[derive(Debug, Default)]
 struct SwitchOverrides {
     /// Values set on all nodes, from the log.
-    everywhere: SwitchValues,
+    cluster_wide: SwitchValues,
     /// Values set on this node only. They take precedence.
-    here: SwitchValues,
+    local: SwitchValues,
 }
 
 impl SwitchOverrides {
     fn switches(&self) -> Switches {
         let mut switches = Switches::default();
-        for (name, value) in self.everywhere.iter().chain(&self.here) {
+        for (name, value) in self.cluster_wide.iter().chain(&self.local) {
             let entry = name.split(':').next().unwrap_or_default();
             if let Err(error) = switches.set(entry, value) {
                 // The switch was probably set by a newer version.
@@ -316,8 +316,8 @@ impl SwitchStore {
             match event {
                 Event::NamingSwitched { name, value, .. } if is_switch(name) => {
                     let mut values = self.lock();
-                    values.here.remove(name);
-                    values.everywhere.insert(name.clone(), value.clone());
+                    values.local.remove(name);
+                    values.cluster_wide.insert(name.clone(), value.clone());
                     tracing::warn!(
                         name = &**name,
                         value = &**value,
@@ -339,7 +339,7 @@ impl SwitchStore {
         let read = self.state.naming_switches();
         let read = read.map_err(|error| Error::Internal(error.to_string()))?;
         let mut values = self.lock();
-        values.everywhere = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
+        values.cluster_wide = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
         self.publish(&values);
         Ok(())
     }
@@ -347,7 +347,7 @@ impl SwitchStore {
     fn set_local(&self, name: Box<str>, value: &str) {
         tracing::warn!(name = &*name, value, "changed a naming switch on this node");
         let mut values = self.lock();
-        values.here.insert(name, value.into());
+        values.local.insert(name, value.into());
         self.publish(&values);
     }
 
@@ -368,7 +368,7 @@ impl SwitchStore {
 impl ServiceRegistry {
     /// The current switches.
     pub fn switches(&self) -> arc_swap::Guard<Arc<Switches>> {
-        self.board.current()
+        self.switch_store.current()
     }
 
     /// Sets a switch on all nodes, or only on this one if `here` is true.
@@ -385,7 +385,7 @@ impl ServiceRegistry {
         }
         let name = storage_name(entry, value);
         if here {
-            self.board.set_local(name, value);
+            self.switch_store.set_local(name, value);
             return Ok(());
         }
         let value = value.into();
@@ -534,7 +534,7 @@ mod tests {
         }
         assert!(!switches.health_check_enabled);
         assert_eq!(switches.client_beat_interval, 7_000);
-        assert_eq!(switches.push_version(Sdk::Go), "1.2.3");
+        assert_eq!(switches.min_push_version(Sdk::Go), "1.2.3");
         assert_eq!(
             switches.limited_url_map.get("/nacos/v1/ns/instance/list"),
             Some(&503)
@@ -574,14 +574,14 @@ mod tests {
             ("pushVersion", "java:2.0.0"),
         ];
         for (entry, value) in entries {
-            values.everywhere.insert(storage_name(entry, value), value.into());
+            values.cluster_wide.insert(storage_name(entry, value), value.into());
         }
-        values.here.insert("clientBeatInterval".into(), "9000".into());
-        values.everywhere.insert("ofANewerVersion".into(), "1".into());
+        values.local.insert("clientBeatInterval".into(), "9000".into());
+        values.cluster_wide.insert("ofANewerVersion".into(), "1".into());
         let shown = values.switches();
         assert!(!shown.health_check_enabled);
         assert_eq!(shown.client_beat_interval, 9_000);
-        let versions = [Sdk::Go, Sdk::Java, Sdk::C].map(|sdk| shown.push_version(sdk));
+        let versions = [Sdk::Go, Sdk::Java, Sdk::C].map(|sdk| shown.min_push_version(sdk));
         assert_eq!(versions, ["1.2.3", "2.0.0", "1.0.12"]);
     }
 

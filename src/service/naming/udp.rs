@@ -100,7 +100,7 @@ impl Subscribers {
     /// # Cancel safety
     /// Unsent datagrams are lost; clients get the changes at their next poll.
     pub async fn serve_udp(self: Arc<Self>, socket: UdpSocket) {
-        let mut sender = Sender {
+        let mut sender = UdpPushSender {
             subscribers: self,
             socket,
             // The initial reference number is higher than all those of the previous run, so that late acknowledgements
@@ -115,7 +115,7 @@ impl Subscribers {
             let push = Arc::clone(&sender.subscribers.udp_push);
             let wakes_at = push.next_deadline().map_or(sweeps_at, |at| at.min(sweeps_at));
             tokio::select! {
-                received = sender.socket.recv_from(&mut buffer) => match failures.check(received) {
+                received = sender.socket.recv_from(&mut buffer) => match failures.record_result(received) {
                     Some((length, from)) => sender.on_ack(buffer.get(..length).unwrap_or_default(), from),
                     // The error does not belong to a particular datagram. The pause prevents a busy loop on a broken
                     // socket.
@@ -135,7 +135,7 @@ impl Subscribers {
 }
 
 /// Sends UDP pushes to subscribers and processes their acknowledgements.
-struct Sender {
+struct UdpPushSender {
     subscribers: Arc<Subscribers>,
     socket: UdpSocket,
     /// Reference number of the last datagram, which acknowledgements echo. Each distinct payload gets a new
@@ -143,7 +143,7 @@ struct Sender {
     reference: u64,
 }
 
-impl Sender {
+impl UdpPushSender {
     fn on_ack(&self, datagram: &[u8], from: SocketAddr) {
         let Some(reference) = parse_ack(datagram) else {
             return;
@@ -157,7 +157,7 @@ impl Sender {
 
     async fn send_due(&mut self, now: Instant) {
         loop {
-            let (due, given_up) = self.subscribers.udp_push.take(now, SEND_BATCH_SIZE);
+            let (due, given_up) = self.subscribers.udp_push.take_due(now, SEND_BATCH_SIZE);
             let failed = &self.subscribers.naming_push.metrics.failed;
             failed.fetch_add(given_up, std::sync::atomic::Ordering::Relaxed);
             if due.is_empty() {
@@ -175,17 +175,17 @@ impl Sender {
 
     /// Sends the current list of each service. Subscribers with the same clusters get the same bytes.
     async fn send(&mut self, due: Vec<UdpNotification>) {
-        let mut made: HashMap<(ServiceKey, Box<str>), (u64, Option<Bytes>)> = HashMap::new();
+        let mut created: HashMap<(ServiceKey, Box<str>), (u64, Option<Bytes>)> = HashMap::new();
         for due in due {
             let (service, target) = &due;
             let key = (service.clone(), target.clusters.clone());
-            let (reference, datagram) = match made.get(&key) {
-                Some(made) => made.clone(),
+            let (reference, datagram) = match created.get(&key) {
+                Some(created) => created.clone(),
                 None => {
                     self.reference += 1;
                     let datagram = self.build_datagram(service, &target.clusters).await;
                     let entry = (self.reference, datagram);
-                    made.insert(key, entry.clone());
+                    created.insert(key, entry.clone());
                     entry
                 }
             };
@@ -229,7 +229,7 @@ fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
         .find_map(|(name, sdk)| Some((*sdk, agent.strip_prefix(name)?)));
     let Some((sdk, rest)) = found else { return false };
     let version = rest.trim_start_matches([':', '/', ' ', 'v', 'V']);
-    match (version_parts(version), version_parts(switches.push_version(sdk))) {
+    match (version_parts(version), version_parts(switches.min_push_version(sdk))) {
         (Some(version), Some(least)) => version >= least,
         _ => false,
     }

@@ -55,7 +55,7 @@ impl ServiceRegistry {
     }
 
     /// True if an ephemeral instance has this address.
-    pub fn has_ephemeral(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+    pub fn has_ephemeral_instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         self.discovery.with_registry(|registry, _| {
             let found = registry.instance(service, &registry.find_endpoint(service, endpoint));
             found.is_some_and(|seen| seen.ephemeral)
@@ -68,7 +68,7 @@ impl ServiceRegistry {
     }
 
     /// True if this node is responsible for the heartbeats and health checks of a service.
-    pub fn is_responsible(&self, service: &ServiceKey) -> bool {
+    pub fn is_responsible_for_service(&self, service: &ServiceKey) -> bool {
         self.discovery.is_responsible(service)
     }
 }

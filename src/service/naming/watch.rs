@@ -88,14 +88,14 @@ async fn serve(
     may_push: impl Fn() -> bool,
 ) {
     let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
-    let mut under_way = UnacknowledgedPushes::default();
+    let mut in_flight = UnacknowledgedPushes::default();
     loop {
-        send_due_pushes(client, pusher, &mut outbox, &mut under_way, &may_push);
-        retried.fetch_add(outbox.take_retries(), Relaxed);
+        send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push);
+        retried.fetch_add(outbox.take_retry_count(), Relaxed);
         let rest_ends = outbox.next_deadline();
         tokio::select! {
             due = client.watcher().marks.wait_for_changes() => enqueue_changes(client, due, &mut outbox),
-            ended = under_way.wait_for_completed() => {
+            ended = in_flight.wait_for_completed() => {
                 // Pending changes are read before the probe response is processed: a deregistration that arrived before
                 // the response requires a new probe.
                 if let Some(due) = client.watcher().marks.take() {
@@ -117,22 +117,22 @@ fn send_due_pushes(
     client: &NamingClient,
     pusher: &impl NamingPusher,
     outbox: &mut Outbox<WatcherTask>,
-    under_way: &mut UnacknowledgedPushes,
+    in_flight: &mut UnacknowledgedPushes,
     may_push: &impl Fn() -> bool,
 ) {
-    while under_way.bytes < UNACKNOWLEDGED_BYTES_MAX
-        && let Some((subject, since)) = outbox.take()
+    while in_flight.bytes < UNACKNOWLEDGED_BYTES_MAX
+        && let Some((subject, since)) = outbox.take_next_push()
     {
         let at = clock::now();
         match &subject {
-            WatcherTask::Proof => {
+            WatcherTask::LivenessCheck => {
                 let sent = InFlightPush {
                     subject,
                     state: Stamp::default(),
                     at,
                     bytes: 0,
                 };
-                under_way.add(sent, pusher.probe_liveness());
+                in_flight.add(sent, pusher.probe_liveness());
             }
             WatcherTask::Service(service) if !may_push() || !client.is_service_loaded(service) => {
                 let _again = outbox.on_failure(&subject, at);
@@ -147,7 +147,7 @@ fn send_due_pushes(
                         at,
                         bytes: json.size_bytes(),
                     };
-                    under_way.add(sent, pusher.send_notification(json));
+                    in_flight.add(sent, pusher.send_notification(json));
                 }
                 None => outbox.cancel_sent_push(&subject),
             },
@@ -162,7 +162,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
     } = sent;
     let now = clock::now();
     match (&subject, taken) {
-        (WatcherTask::Proof, true) => {
+        (WatcherTask::LivenessCheck, true) => {
             // If another liveness probe is pending, ignore this response and wait for the next one.
             if outbox.on_ack(&subject) {
                 client.reregister_hidden_instances();
@@ -176,25 +176,25 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
         }
         (WatcherTask::Service(service), false) => {
             client.metrics().failed.fetch_add(1, Relaxed);
-            if client.earliest_push(service).is_some() {
+            if client.earliest_push_time(service).is_some() {
                 outbox.on_failure(&subject, now);
             } else {
                 outbox.cancel_sent_push(&subject);
             }
         }
-        (WatcherTask::Proof, false) => drop(outbox.on_failure(&subject, now)),
+        (WatcherTask::LivenessCheck, false) => drop(outbox.on_failure(&subject, now)),
     }
 }
 
 /// Adds changed services to the outbox.
 fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
     // Changes for naming clients always name individual services, never "all".
-    let ItemSelection::Some(subjects) = due.which else {
+    let ItemSelection::Some(subjects) = due.selection else {
         return;
     };
     for subject in subjects {
         match &subject {
-            WatcherTask::Proof => outbox.mark_pending(subject, due.since),
+            WatcherTask::LivenessCheck => outbox.mark_pending(subject, due.since),
             WatcherTask::Service(service) => enqueue_service(client, service.clone(), due.since, outbox),
         }
     }
@@ -206,7 +206,7 @@ fn enqueue_service(
     since: Instant,
     outbox: &mut Outbox<WatcherTask>,
 ) {
-    match client.earliest_push(&service) {
+    match client.earliest_push_time(&service) {
         Some(at) if at > clock::now() => {
             outbox.mark_pending_after_delay(WatcherTask::Service(service), since, at)
         }

@@ -49,8 +49,8 @@ pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<
     let publishing = FailureLog::new("publishing a scheduled proposal");
     while proposals.wait_until_due_as_leader().await {
         let state = Arc::clone(&proposals.state);
-        if let Some(all) = reading.check_blocking(move || state.scheduled_proposals()).await {
-            publishing.check(proposals.publish_all_due(all, &wall_clock).await);
+        if let Some(all) = reading.run_blocking(move || state.scheduled_proposals()).await {
+            publishing.record_result(proposals.publish_all_due(all, &wall_clock).await);
         }
         if time_until_due(proposals.state.next_scheduled_time_ms(), clock::wall_ms()) == Some(Duration::ZERO)
         {
@@ -68,7 +68,7 @@ pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<Wal
         let may_clear = proposals.log.consensus().status().leads()
             && proposals.state.has_feature(Feature::ProposalChecks);
         if may_clear && let Some(now_ms) = wall_clock.stable_now_ms(interval) {
-            clearing.check(proposals.clean_up_old_proposals(now_ms).await);
+            clearing.record_result(proposals.clean_up_old_proposals(now_ms).await);
         }
     }
 }
@@ -141,24 +141,24 @@ impl Proposals {
             return Err(error);
         }
         // The reason is sent to the audit log and webhooks, which must not receive config contents.
-        let why = without_content_excerpt(&error.to_string()).to_owned();
+        let reason = without_content_excerpt(&error.to_string()).to_owned();
         if self
             .edit_unless_changed(Edit::Fail {
                 id,
                 revision,
-                why: why.clone(),
+                why: reason.clone(),
             })
             .await?
         {
-            tracing::warn!(proposal = id, error = why, "failed to publish scheduled proposal");
+            tracing::warn!(proposal = id, error = reason, "failed to publish scheduled proposal");
         }
         Ok(())
     }
 
     async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
         if late_ms > PUBLISH_LATENESS_MAX_MS {
-            let why = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
-            return Err(Error::Invalid(why.to_owned()));
+            let reason = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
+            return Err(Error::Invalid(reason.to_owned()));
         }
         let server = Caller::default();
         let publish = Edit::Publish {

@@ -21,7 +21,7 @@ pub struct Publication {
 impl Publication {
     /// Attaches the config's history from another registry.
     pub(in crate::service) fn with_history(mut self, earlier: Vec<ImportedChange>) -> Publication {
-        self.publish.earlier = earlier;
+        self.publish.imported_history = earlier;
         self
     }
 
@@ -36,7 +36,7 @@ impl Publication {
 #[derive(Clone, Debug, Default)]
 pub struct Release {
     pub(super) steps: Vec<Step>,
-    pub(super) form: ReleaseEntryKind,
+    pub(super) entry_kind: ReleaseEntryKind,
     /// Like [`Publication::is_copy`], for all steps.
     pub(super) is_copy: bool,
     /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
@@ -48,11 +48,11 @@ pub struct Release {
 pub(super) enum ReleaseEntryKind {
     /// Any number of steps, applied atomically.
     #[default]
-    Together,
+    Batch,
     /// A single publish or removal, as SDKs send it. Supported at every feature level.
-    Plain,
+    Single,
     /// Removals of configs that still have these IDs. Supported at every feature level.
-    Listed(Vec<ConfigId>),
+    RemoveByIds(Vec<ConfigId>),
     /// A change of a prompt or a skill, without steps.
     Resource(Box<AiResourceWrite>),
 }
@@ -76,7 +76,7 @@ impl From<AiResourceWrite> for Release {
     fn from(put: AiResourceWrite) -> Release {
         Release {
             subject: Some((put.key.namespace.clone(), put.key.name.to_string())),
-            form: ReleaseEntryKind::Resource(Box::new(put)),
+            entry_kind: ReleaseEntryKind::Resource(Box::new(put)),
             ..Release::default()
         }
     }
@@ -87,9 +87,9 @@ impl Release {
         Release {
             steps: vec![Step {
                 change,
-                expected: StepPrecondition::Anything,
+                expected: StepPrecondition::Any,
             }],
-            form: ReleaseEntryKind::Plain,
+            entry_kind: ReleaseEntryKind::Single,
             ..Release::default()
         }
     }
@@ -98,11 +98,11 @@ impl Release {
     pub(in crate::service) fn from_selected_removals(
         chosen: impl Iterator<Item = (Removal, ConfigId)>,
     ) -> Release {
-        let steps = chosen.map(|(removal, id)| (Step::remove(removal, StepPrecondition::Anything), id));
+        let steps = chosen.map(|(removal, id)| (Step::remove(removal, StepPrecondition::Any), id));
         let (steps, ids) = steps.unzip();
         Release {
             steps,
-            form: ReleaseEntryKind::Listed(ids),
+            entry_kind: ReleaseEntryKind::RemoveByIds(ids),
             ..Release::default()
         }
     }
@@ -118,8 +118,8 @@ impl Release {
     /// Adds a publish. `expected` replaces its own precondition (`casMd5`).
     pub fn publish(&mut self, publication: Publication, expected: StepPrecondition) {
         let publish = Publish {
-            expectation: PublishPrecondition::None,
-            earlier: Vec::new(),
+            precondition: PublishPrecondition::None,
+            imported_history: Vec::new(),
             ..*publication.publish
         };
         self.steps.push(Step::publish(publish, expected));
@@ -132,7 +132,7 @@ impl Release {
 
     /// Whether the release changes nothing.
     pub fn is_empty(&self) -> bool {
-        self.steps.is_empty() && !matches!(self.form, ReleaseEntryKind::Resource(_))
+        self.steps.is_empty() && !matches!(self.entry_kind, ReleaseEntryKind::Resource(_))
     }
 
     /// Splits the steps into releases that fit one log entry each.
@@ -152,7 +152,7 @@ impl Release {
                     bytes = size;
                     parts.push(Release {
                         steps: vec![step],
-                        form: ReleaseEntryKind::Together,
+                        entry_kind: ReleaseEntryKind::Batch,
                         is_copy: self.is_copy,
                         subject: self.subject.clone(),
                     });
@@ -169,32 +169,32 @@ impl Release {
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;
             };
-            publish.earlier.clear();
+            publish.imported_history.clear();
             if let PublishPrecondition::Md5(md5) =
-                std::mem::replace(&mut publish.expectation, PublishPrecondition::None)
+                std::mem::replace(&mut publish.precondition, PublishPrecondition::None)
             {
                 step.expected = match md5 {
-                    md5 if md5 == Md5([0; 16]) => StepPrecondition::Nothing,
+                    md5 if md5 == Md5([0; 16]) => StepPrecondition::Absent,
                     md5 => StepPrecondition::Content(md5),
                 };
             }
         }
-        if !matches!(self.form, ReleaseEntryKind::Resource(_)) {
-            self.form = ReleaseEntryKind::Together;
+        if !matches!(self.entry_kind, ReleaseEntryKind::Resource(_)) {
+            self.entry_kind = ReleaseEntryKind::Batch;
         }
     }
 
     /// Converts the release into a command for the Raft log.
     pub(super) fn into_command(mut self) -> Command {
-        match self.form {
+        match self.entry_kind {
             ReleaseEntryKind::Resource(put) => Command::Resource(put),
-            ReleaseEntryKind::Together => Command::ConfigBatch(self.steps),
-            ReleaseEntryKind::Plain => match self.steps.pop().map(|step| step.change) {
+            ReleaseEntryKind::Batch => Command::ConfigBatch(self.steps),
+            ReleaseEntryKind::Single => match self.steps.pop().map(|step| step.change) {
                 Some(StepChange::Publish(publish)) => Command::ConfigPut(publish),
                 Some(StepChange::Remove(removal)) => Command::ConfigRemove(removal),
                 None => Command::ConfigBatch(Vec::new()),
             },
-            ReleaseEntryKind::Listed(ids) => {
+            ReleaseEntryKind::RemoveByIds(ids) => {
                 let first = self.steps.first_mut().map(|step| step.authorship_mut().clone());
                 let keys = self.steps.iter().map(|step| step.key().clone());
                 Command::ConfigRemoveBatch {

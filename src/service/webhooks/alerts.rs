@@ -78,9 +78,9 @@ pub(super) struct AlertNotice {
 /// The result of one check by the leader.
 #[derive(Debug, Default)]
 pub(super) struct AlertCheckResult {
-    pub(super) present: BTreeSet<Alert>,
+    pub(super) active: BTreeSet<Alert>,
     /// Nodes that were unreachable in this check. They have not recovered, even if it is too early to report them.
-    pub(super) silent: BTreeSet<Alert>,
+    pub(super) unreachable: BTreeSet<Alert>,
 }
 
 /// The alert state of one webhook.
@@ -110,9 +110,9 @@ impl HookAlerts {
         has_instances: impl Fn(&ServiceKey) -> bool,
     ) -> u64 {
         let going_on: BTreeSet<_> = found
-            .present
+            .active
             .iter()
-            .chain(&found.silent)
+            .chain(&found.unreachable)
             .map(Alert::identity)
             .collect();
         let is_over = |trouble: &Alert| match trouble.kind {
@@ -132,7 +132,7 @@ impl HookAlerts {
                 && !identities.contains(&trouble.identity())
                 && !is_over(trouble)
         };
-        let started: Vec<_> = found.present.iter().filter(is_new).cloned().collect();
+        let started: Vec<_> = found.active.iter().filter(is_new).cloned().collect();
         self.known = known;
         self.known.extend(started.iter().cloned());
         if self.known.len() > KNOWN_ALERTS_MAX {
@@ -186,8 +186,8 @@ mod tests {
 
     fn check_result_with_alerts(problems: impl IntoIterator<Item = Alert>) -> AlertCheckResult {
         AlertCheckResult {
-            present: problems.into_iter().collect(),
-            silent: BTreeSet::new(),
+            active: problems.into_iter().collect(),
+            unreachable: BTreeSet::new(),
         }
     }
 
@@ -227,8 +227,8 @@ mod tests {
         // as recovered.
         let mut problems = HookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
         let first_look = AlertCheckResult {
-            present: BTreeSet::new(),
-            silent: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
+            active: BTreeSet::new(),
+            unreachable: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
         };
         assert_eq!(deliver_notices(&mut problems, &first_look, false), []);
         assert_eq!(

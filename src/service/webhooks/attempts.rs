@@ -71,7 +71,7 @@ impl Webhooks {
         let id = self.require_hook(number)?.id;
         let mut all = self.attempts.for_hook(&id);
         let others = self
-            .others
+            .peers
             .query_connected::<Vec<DeliveryAttempt>>(&PeerQuery::Deliveries(id))
             .await;
         all.extend(others.into_iter().flatten());

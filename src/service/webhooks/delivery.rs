@@ -63,13 +63,13 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
         webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
         sleep(POLL_INTERVAL).await;
         let stepped = async {
-            delivery = Delivery::current(&webhooks, number, delivery.take())?;
+            delivery = Delivery::reuse_or_create(&webhooks, number, delivery.take())?;
             match &mut delivery {
                 Some(delivery) => delivery.step(&webhooks, &registry).await,
                 None => Ok(()),
             }
         };
-        failures.check(
+        failures.record_result(
             stepped
                 .await
                 .map_err(|error: Error| format!("webhook {number}: {error}")),
@@ -105,7 +105,7 @@ struct Delivery {
     /// The position that is stored in the log.
     stored: DeliveryPosition,
     stored_at: Instant,
-    gathered: PendingBatch,
+    batch: PendingBatch,
     /// Number of the first row that was not read.
     read: u64,
     /// Maximum number of changes, and of alerts, in a message. Halved when the receiver reports that a message is too
@@ -125,9 +125,9 @@ struct PendingBatch {
     changes: Vec<(u64, Record)>,
     /// Offset that is added to audit row numbers in messages.
     offset: u64,
-    troubles: HookAlerts,
+    alerts: HookAlerts,
     /// The latest alert check result that has been processed for this webhook.
-    noted: Option<Arc<AlertCheckResult>>,
+    last_alert_check: Option<Arc<AlertCheckResult>>,
     /// When the first of the changes was read.
     since: Instant,
 }
@@ -135,14 +135,14 @@ struct PendingBatch {
 impl Delivery {
     /// Returns the delivery state to use: `before`, or a new state if the webhook was changed or resumed.
     /// `None` if the webhook is disabled or this node is not the leader.
-    fn current(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
+    fn reuse_or_create(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
         }
         let Some(hook) = webhooks.hook(number)?.filter(|hook| hook.is_on) else {
             return Ok(None);
         };
-        let progress = webhooks.progress(number)?;
+        let progress = webhooks.delivery_position(number)?;
         let before =
             before.filter(|before| before.hook == hook && before.progress.resumed == progress.resumed);
         Ok(before.or_else(|| Some(Delivery::new(webhooks, number, hook, progress))))
@@ -157,11 +157,11 @@ impl Delivery {
             read: progress.next,
             stored: progress.clone(),
             stored_at: now,
-            gathered: PendingBatch {
+            batch: PendingBatch {
                 changes: Vec::new(),
                 offset: 0,
-                troubles: HookAlerts::new(progress.troubles.clone()),
-                noted: None,
+                alerts: HookAlerts::new(progress.troubles.clone()),
+                last_alert_check: None,
                 since: now,
             },
             progress,
@@ -183,11 +183,11 @@ impl Delivery {
         }
         let is_quiet = self.read_changes(webhooks).await?;
         let is_late =
-            now >= self.gathered.since + BATCH_DELAY_MAX || self.gathered.changes.len() >= CHANGES_MAX;
-        let has_troubles = !self.gathered.troubles.waiting.is_empty();
-        if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
+            now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_MAX;
+        let has_troubles = !self.batch.alerts.waiting.is_empty();
+        if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
-        } else if (is_quiet || is_late || has_troubles) && webhooks.pace.try_acquire(&self.hook, now) {
+        } else if (is_quiet || is_late || has_troubles) && webhooks.rate_limiter.try_acquire(&self.hook, now) {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
                 // Store immediately, so that a new leader rarely repeats a message.
@@ -199,23 +199,23 @@ impl Delivery {
 
     /// Queues the alerts that were raised or resolved since the leader's last check.
     fn queue_alerts(&mut self, webhooks: &Webhooks, registry: &Discovery) {
-        let PendingBatch { troubles, noted, .. } = &mut self.gathered;
+        let PendingBatch { alerts, last_alert_check, .. } = &mut self.batch;
         let is_new =
-            |found: &Arc<AlertCheckResult>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
-        let Some(found) = webhooks.findings.load_full().filter(is_new) else {
+            |found: &Arc<AlertCheckResult>| last_alert_check.as_ref().is_none_or(|last_alert_check| !Arc::ptr_eq(last_alert_check, found));
+        let Some(found) = webhooks.alerts.load_full().filter(is_new) else {
             return;
         };
         let has_instances =
             |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
-        self.progress.missed += troubles.update(&self.hook.filter, &found, has_instances);
-        *noted = Some(found);
+        self.progress.missed += alerts.update(&self.hook.filter, &found, has_instances);
+        *last_alert_check = Some(found);
         self.update_stored_alerts();
     }
 
     /// Records the alerts that the receiver has accepted in the delivery position. Returns true if they
     /// changed.
     fn update_stored_alerts(&mut self) -> bool {
-        let known = self.gathered.troubles.alerts_to_persist();
+        let known = self.batch.alerts.alerts_to_persist();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
             return false;
         };
@@ -225,8 +225,8 @@ impl Delivery {
 
     /// Reads the next rows. Returns true if none of them is for this webhook.
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
-        let before = self.gathered.changes.len();
-        while self.gathered.changes.len() < CHANGES_MAX {
+        let before = self.batch.changes.len();
+        while self.batch.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
                 let mut rows = state.audit_rows_from_number(from, READ_BATCH_SIZE)?;
@@ -237,31 +237,31 @@ impl Delivery {
             let rows = tokio::task::spawn_blocking(read).await;
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
             let (rows, count, restored_ms) = rows.map_err(table_read_error)?;
-            self.gathered.offset = restored_ms * RESTORE_OFFSET_PER_MS;
+            self.batch.offset = restored_ms * RESTORE_OFFSET_PER_MS;
             // These audit log rows were removed by retention before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
             if count == 0 {
                 break;
             }
-            if self.gathered.changes.is_empty() {
-                self.gathered.since = clock::now();
+            if self.batch.changes.is_empty() {
+                self.batch.since = clock::now();
             }
             self.read += count;
-            self.gathered.changes.extend(rows.rows);
+            self.batch.changes.extend(rows.rows);
         }
-        Ok(self.gathered.changes.len() == before)
+        Ok(self.batch.changes.len() == before)
     }
 
     async fn send(&mut self, webhooks: &Webhooks) {
         let now_ms = clock::wall_ms();
-        let count = self.gathered.changes.len().min(self.changes_max);
-        let notices = self.gathered.troubles.waiting.len().min(self.changes_max);
+        let count = self.batch.changes.len().min(self.changes_max);
+        let notices = self.batch.alerts.waiting.len().min(self.changes_max);
         let message = message::changes_message(
             &webhooks.node,
-            &self.gathered.changes[..count],
-            self.gathered.offset,
-            &self.gathered.troubles.waiting[..notices],
+            &self.batch.changes[..count],
+            self.batch.offset,
+            &self.batch.alerts.waiting[..notices],
             self.progress.missed,
             now_ms,
         );
@@ -278,10 +278,10 @@ impl Delivery {
         };
         webhooks.attempts.record(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
-            self.gathered.changes.drain(..count);
+            self.batch.changes.drain(..count);
             self.progress = DeliveryPosition {
                 next: self
-                    .gathered
+                    .batch
                     .changes
                     .first()
                     .map_or(self.read, |(number, _)| *number),
@@ -289,7 +289,7 @@ impl Delivery {
                 troubles: std::mem::take(&mut self.progress.troubles),
                 ..DeliveryPosition::default()
             };
-            self.gathered.troubles.waiting.drain(..notices);
+            self.batch.alerts.waiting.drain(..notices);
             self.attempts = 0;
             return;
         }
@@ -305,7 +305,7 @@ impl Delivery {
         let now = clock::now();
         if let Some(asked) = answered.retry_after {
             let pause = asked.clamp(RETRY_DELAYS[0], RETRY_AFTER_MAX);
-            webhooks.pace.pause(&self.hook, now, pause);
+            webhooks.rate_limiter.pause(&self.hook, now, pause);
             self.due = now + pause;
         } else {
             let pause = RETRY_DELAYS.get(self.attempts).or(RETRY_DELAYS.last());

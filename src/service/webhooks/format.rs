@@ -109,14 +109,14 @@ impl Format {
         if matches!(self, Format::Plain | Format::Slack) {
             return Ok(());
         }
-        let answer: Value = serde_json::from_slice(body).unwrap_or_default();
+        let response: Value = serde_json::from_slice(body).unwrap_or_default();
         let code = ["errcode", "code", "StatusCode"]
             .iter()
-            .find_map(|name| answer[*name].as_i64());
+            .find_map(|name| response[*name].as_i64());
         match code {
             Some(0) => Ok(()),
             Some(code) => {
-                let text = ["errmsg", "msg"].iter().find_map(|name| answer[*name].as_str());
+                let text = ["errmsg", "msg"].iter().find_map(|name| response[*name].as_str());
                 let text: String = text.unwrap_or_default().chars().take(200).collect();
                 Err(format!("the receiver returned code {code}: {text}"))
             }
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn chat_result_code_decides_acceptance() {
-        for (form, answer, why) in [
+        for (form, response, reason) in [
             (Format::DingTalk, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
                 Format::DingTalk,
@@ -190,8 +190,8 @@ mod tests {
             (Format::Slack, "ok", None),
             (Format::Plain, "", None),
         ] {
-            let refused = form.check_response_body(answer.as_bytes()).err();
-            assert_eq!(refused.as_deref(), why, "{answer}");
+            let rejected = form.check_response_body(response.as_bytes()).err();
+            assert_eq!(rejected.as_deref(), reason, "{response}");
         }
     }
 

@@ -60,13 +60,13 @@ pub struct HookChange {
     /// Secret for signatures. One is generated for a new webhook in the plain format if none is given.
     pub secret: Option<String>,
     /// Format of the messages.
-    pub form: Option<Format>,
+    pub format: Option<Format>,
     /// Language of chat messages.
     pub language: Option<Language>,
     /// The events that the webhook subscribes to.
     pub filter: Option<WebhookFilter>,
     /// Whether the webhook is enabled.
-    pub is_on: Option<bool>,
+    pub is_enabled: Option<bool>,
 }
 
 impl std::fmt::Debug for Hook {
@@ -119,10 +119,10 @@ impl Hook {
             name,
             url,
             secret,
-            form,
+            format: form,
             language,
             filter,
-            is_on,
+            is_enabled,
         } = change;
         let set = |place: &mut String, name: &str, text: Option<String>, max: usize| match text {
             Some(text) if text.len() > max => Err(Error::Invalid(format!(
@@ -139,7 +139,7 @@ impl Hook {
         set(&mut self.secret, "secret", secret, SECRET_BYTES_MAX)?;
         self.form = form.unwrap_or(self.form);
         self.language = language.unwrap_or(self.language);
-        self.is_on = is_on.unwrap_or(self.is_on);
+        self.is_on = is_enabled.unwrap_or(self.is_on);
         if let Some(filter) = filter {
             self.filter = filter;
         }
@@ -229,13 +229,13 @@ mod tests {
             hook.check_address(guard).is_err()
         };
         let guard = AddressGuard::default();
-        for refused in [
+        for rejected in [
             "http://127.0.0.1/x",
             "https://127.0.0.1:8443",
             "http://[::1]:80/",
             "http://me:a/b@chat.example/x",
         ] {
-            assert!(is_refused(refused, &guard), "{refused}");
+            assert!(is_refused(rejected, &guard), "{rejected}");
         }
         // Host names can resolve differently by the time a message is sent.
         for fine in [

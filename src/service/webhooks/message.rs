@@ -89,7 +89,7 @@ pub(super) fn changes_message(
             .cluster
             .title
             .clone()
-            .unwrap_or_else(|| node.cluster_name().to_owned()),
+            .unwrap_or_else(|| node.short_cluster_id().to_owned()),
         cluster_id: id,
         sent_ms: now_ms,
         missed,

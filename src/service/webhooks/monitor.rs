@@ -39,7 +39,7 @@ pub struct AlertMonitor {
     /// Reports the members that this node is connected to.
     pub discovery: Arc<Discovery>,
     /// Queries the alerts that only other nodes know.
-    pub others: PeerQuerier,
+    pub peers: PeerQuerier,
 }
 
 impl AlertMonitor {
@@ -50,18 +50,18 @@ impl AlertMonitor {
             let webhooks = &self.webhooks;
             if !webhooks.has_hooks() {
                 silent.clear();
-                webhooks.findings.store(None);
+                webhooks.alerts.store(None);
                 webhooks.wait_until(Webhooks::has_hooks).await;
             }
             sleep(CHECK_INTERVAL).await;
             if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
                 silent.clear();
-                webhooks.findings.store(None);
+                webhooks.alerts.store(None);
                 continue;
             }
             let mut found = local_alerts(&self.access, &self.backups, &self.proxied, &webhooks.node);
             for others in self
-                .others
+                .peers
                 .query_connected::<BTreeSet<Alert>>(&PeerQuery::Troubles {})
                 .await
             {
@@ -77,9 +77,9 @@ impl AlertMonitor {
             let now_silent = self.unreachable_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
-            webhooks.findings.store(Some(Arc::new(AlertCheckResult {
-                present: found,
-                silent: silent.clone(),
+            webhooks.alerts.store(Some(Arc::new(AlertCheckResult {
+                active: found,
+                unreachable: silent.clone(),
             })));
         }
     }
@@ -117,8 +117,8 @@ pub(in crate::service) fn local_alerts(
     node: &ThisNode,
 ) -> BTreeSet<Alert> {
     let since_ms = clock::wall_ms() - LOCKOUT_ALERT_MS;
-    let refused = access.locked_out_since(since_ms).into_iter();
-    let mut found: BTreeSet<_> = refused
+    let rejected = access.locked_out_since(since_ms).into_iter();
+    let mut found: BTreeSet<_> = rejected
         .map(|address| Alert {
             kind: WebhookEventKind::Login,
             target: address,

@@ -58,7 +58,7 @@ pub struct EgressSettings {
 
 /// Sends the messages of one webhook. Its connection stays open for the next message.
 pub(super) struct Sender {
-    form: Format,
+    format: Format,
     language: Language,
     secret: String,
     /// Path and query of the URL.
@@ -76,13 +76,13 @@ impl Sender {
         // Unlike `path_and_query`, `path` is never empty.
         let query = uri.query().map(|query| format!("?{query}"));
         Sender {
-            form: hook.form,
+            format: hook.form,
             language: hook.language,
             secret: hook.secret.clone(),
             target: format!("{}{}", uri.path(), query.unwrap_or_default()),
             id: hook.id.clone(),
             round: rand::random(),
-            client: client(&hook.url, egress).map_err(|error| redact_url_path(&error)),
+            client: build_http_client(&hook.url, egress).map_err(|error| redact_url_path(&error)),
         }
     }
 
@@ -103,7 +103,7 @@ impl Sender {
 
     async fn send_request(&mut self, message: &Message) -> Result<ReceiverResponse, String> {
         let now_ms = clock::wall_ms();
-        let Payload { query, body } = self.form.payload(message, self.language, &self.secret, now_ms);
+        let Payload { query, body } = self.format.payload(message, self.language, &self.secret, now_ms);
         let separator = if self.target.contains('?') { "&" } else { "?" };
         let target = match &*query {
             "" => self.target.clone(),
@@ -112,7 +112,7 @@ impl Sender {
         let mut request = Request::post(target)
             .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, "rnacos");
-        if self.form == Format::Plain {
+        if self.format == Format::Plain {
             let id = format!("{}-{}", self.id, message.dedup_key(self.round));
             let seconds = now_ms.div_euclid(1_000);
             request = request
@@ -121,7 +121,7 @@ impl Sender {
                 .header("webhook-timestamp", seconds);
         }
         let client = self.client.as_mut().map_err(|error| error.clone())?;
-        if let Some(login) = &client.route().url.login {
+        if let Some(login) = &client.route().url.credentials {
             request = request.header(AUTHORIZATION, login.basic_auth_header());
         }
         let request = request.body(body).map_err(|_| "invalid URL".to_owned())?;
@@ -132,14 +132,14 @@ impl Sender {
             .into_parts();
         let read = body.read_to_end().await;
         // For the plain format only the status matters, so its receivers may return any body.
-        let body = match (read, self.form) {
+        let body = match (read, self.format) {
             (Ok(body), _) => body,
             (Err(_), Format::Plain) => Default::default(),
             (Err(error), _) => return Err(redact_url_path(&error)),
         };
         let accepted = match head.status {
             status if !status.is_success() => Err(format!("the receiver returned {status}")),
-            _ => self.form.check_response_body(&body),
+            _ => self.format.check_response_body(&body),
         };
         if accepted.is_ok() {
             self.round = rand::random();
@@ -179,7 +179,7 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     )
 }
 
-fn client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
+fn build_http_client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
     let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
     // Each request specifies its full path.
@@ -193,7 +193,7 @@ fn client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
         rule: AddressRule::new(move |address, port| guard.allows_address(address, port)),
         limits: Limits {
             connect: REQUEST_TIMEOUT,
-            answer: REQUEST_TIMEOUT,
+            response: REQUEST_TIMEOUT,
             body_bytes: RESPONSE_BYTES_MAX,
         },
         ..Route::direct(url)
@@ -203,7 +203,7 @@ fn client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
 /// Formats an error without the URL's path and query, which may contain a token.
 fn redact_url_path(error: &HttpError) -> String {
     match error {
-        HttpError::NotUrl(_) => "invalid URL".to_owned(),
+        HttpError::InvalidUrl(_) => "invalid URL".to_owned(),
         error => error.to_string(),
     }
 }
@@ -220,19 +220,19 @@ mod tests {
             proxy: None,
         };
         let url = "http://receiver.example/hook";
-        let client = client(url, &egress).expect("a client");
+        let client = build_http_client(url, &egress).expect("a client");
         let allows = |address: &str| {
             let rule = &client.route().rule;
             rule.allows_address(address.parse().expect("an address"), 80)
         };
-        for refused in [
+        for rejected in [
             "127.0.0.1",
             "::1",
             "169.254.169.254",
             "fe80::1",
             "100.100.100.200",
         ] {
-            assert!(!allows(refused), "{refused}");
+            assert!(!allows(rejected), "{rejected}");
         }
         assert!(allows("10.0.0.1"));
     }
@@ -250,7 +250,7 @@ mod tests {
                 .operation
                 .proxy(),
         };
-        let has_proxy = |url| client(url, &egress).expect("a client").route().proxy.is_some();
+        let has_proxy = |url| build_http_client(url, &egress).expect("a client").route().proxy.is_some();
         assert!(has_proxy("http://chat.example/hook"));
         assert!(!has_proxy("http://build.corp.example/hook"));
     }

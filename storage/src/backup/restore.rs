@@ -46,9 +46,9 @@ pub fn check_restore_target(dir: impl AsRef<Path>, file: &BackupFile) -> Result<
     };
     if dir::exists(&paths.root)? {
         dir::reject_foreign_files(&paths)?;
-        let is_used = dir::exists(&paths.format())? || dir::exists(&paths.mark_file())?;
+        let is_used = dir::exists(&paths.format_file())? || dir::exists(&paths.mark_file())?;
         if is_used && !dir::exists(&paths.restore_marker_file())? {
-            return Err(OpenError::HoldsData { folder: paths.root });
+            return Err(OpenError::HasData { folder: paths.root });
         }
     }
     let mut dirs = paths.root.ancestors();
@@ -80,14 +80,14 @@ pub fn restore(
     };
     dir::create_directory_durably(&paths.root)?;
     dir::reject_foreign_files(&paths)?;
-    let lock = DataDirLock::take(&paths)?;
+    let lock = DataDirLock::acquire(&paths)?;
     if dir::exists(&paths.restore_marker_file())? {
         remove_unfinished_restore(&paths)
             .map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
     }
     let mut directory = DataDir::read(paths.clone(), lock, Faults::default())?;
     if directory.stage()? != InitStage::Empty {
-        return Err(OpenError::HoldsData { folder: paths.root });
+        return Err(OpenError::HasData { folder: paths.root });
     }
     // The restored data needs about as much space as the file.
     DiskBudget::new(statvfs(&paths.root), None)
@@ -118,13 +118,13 @@ pub fn restore(
         }
     });
     let filled = directory.finish_init_with_contents(node.cluster_id, &beginning, &memberships, |tables| {
-        tables.store().write_run(point, file.size_bytes(), rows)
+        tables.store().write_sorted_run(point, file.size_bytes(), rows)
     });
     if let Some(damage) = damage {
         return Err(damage);
     }
     filled?;
-    WatermarkFile::in_directory(&paths.root).store(watermark_awaiting_clients(node.now_ms))?;
+    WatermarkFile::in_directory(&paths.root).store(initial_watermark(node.now_ms))?;
     fs::remove_file(paths.restore_marker_file())
         .map_err(|source| OpenError::io("cannot remove", paths.restore_marker_file(), source))?;
     dir::sync_directory(&paths.root)?;
@@ -132,7 +132,7 @@ pub fn restore(
 }
 
 /// Makes the node wait for the clients of the old cluster before it reports their instances as missing.
-fn watermark_awaiting_clients(now_ms: u64) -> Watermark {
+fn initial_watermark(now_ms: u64) -> Watermark {
     Watermark {
         reserved: now_ms.saturating_add(TIMESTAMP_MARGIN_MS),
         in_use: true,
@@ -155,10 +155,10 @@ fn single_member_configuration(node: &NewNode) -> Configuration {
 
 /// Removes the data of an unfinished restore. Nothing is lost, because the backup still has that data.
 fn remove_unfinished_restore(paths: &Paths) -> io::Result<()> {
-    for dir in [paths.wal(), paths.state(), paths.snapshots()] {
+    for dir in [paths.wal(), paths.state_dir(), paths.snapshots()] {
         ignore_not_found(fs::remove_dir_all(dir))?;
     }
-    for file in [paths.format(), paths.members_file(), paths.mark_file()] {
+    for file in [paths.format_file(), paths.members_file(), paths.mark_file()] {
         ignore_not_found(fs::remove_file(file))?;
     }
     Ok(())

@@ -11,7 +11,7 @@ use crate::membership::Memberships;
 const SIZE_STEP_BYTES: u64 = 512 << 10;
 
 /// Result of reading the log and verifying its checksum chain.
-pub(crate) struct Chain {
+pub(crate) struct LogScan {
     /// Last entry whose checksum chain leads back to the compaction point.
     pub(crate) last: LogBase,
     /// First index of each run of entries of one term.
@@ -24,21 +24,21 @@ pub(crate) struct Chain {
     sizes: Vec<(Index, u64)>,
     bytes: u64,
     /// Why verification stopped before the end of the log.
-    pub(crate) broken: Option<String>,
+    pub(crate) break_reason: Option<String>,
     /// The read error that stopped verification.
     pub(crate) failure: Option<StorageError>,
 }
 
-impl Chain {
-    pub(crate) fn new(base: LogBase) -> Chain {
-        Chain {
+impl LogScan {
+    pub(crate) fn new(base: LogBase) -> LogScan {
+        LogScan {
             last: base,
             terms: Vec::new(),
             memberships: Memberships::new(),
             above: Vec::new(),
             sizes: Vec::new(),
             bytes: 0,
-            broken: None,
+            break_reason: None,
             failure: None,
         }
     }

@@ -63,7 +63,7 @@ fn log_without_worker_writes_no_table() {
     wal.reopen(false, &Faults::default()).unwrap();
     write_and_measure_memtables(&wal, 20);
     wal.flush_when_idle().unwrap();
-    assert!(!crate::data_dir::has_tables(&wal.folder).unwrap());
+    assert!(!crate::data_dir::has_tables(&wal.dir).unwrap());
     wal.reopen(true, &Faults::default()).unwrap();
     assert_eq!(
         wal.read_chain(LogBase::default(), Index(20)).last.id.index,
@@ -76,7 +76,7 @@ fn write_and_measure_memtables(wal: &Wal, batches: u64) -> (u64, usize) {
     let (mut seen, mut previous) = ((0, 0), Checksum(0));
     for index in 1..=batches {
         let id = log_base(index, 1, 0).id;
-        let entry = Entry::seal(id, EntryKind::Command, vec![7; 1 << 20].into(), previous);
+        let entry = Entry::with_checksum(id, EntryKind::Command, vec![7; 1 << 20].into(), previous);
         previous = entry.checksum;
         let change = WalChange {
             entries: vec![entry],
@@ -98,14 +98,14 @@ struct Model {
 }
 
 impl Model {
-    fn append(&mut self, dice: &mut StdRng) {
+    fn append(&mut self, rng: &mut StdRng) {
         let index = self.entries.last_key_value().map_or(1, |(last, _)| last + 1);
         let id = EntryId {
             term: Term(1),
             index: Index(index),
         };
-        let payload = vec![dice.random(); dice.random_range(1_000..3 << 20)];
-        let entry = Entry::seal(id, EntryKind::Command, payload.into(), self.last);
+        let payload = vec![rng.random(); rng.random_range(1_000..3 << 20)];
+        let entry = Entry::with_checksum(id, EntryKind::Command, payload.into(), self.last);
         self.last = entry.checksum;
         self.entries.insert(index, entry.clone());
         let entries = vec![entry];
@@ -118,12 +118,12 @@ impl Model {
     }
 
     /// Deletes the newest entries, as a follower does when they conflict with the leader's.
-    fn truncate(&mut self, dice: &mut StdRng) {
+    fn truncate(&mut self, rng: &mut StdRng) {
         let (first, last) = (
             *self.entries.keys().next().unwrap(),
             *self.entries.keys().last().unwrap(),
         );
-        let from = last.saturating_sub(dice.random_range(0..20)).max(first + 1);
+        let from = last.saturating_sub(rng.random_range(0..20)).max(first + 1);
         let removed: Vec<u64> = self.entries.split_off(&from).into_keys().collect();
         self.last = self.entries[&(from - 1)].checksum;
         self.wal
@@ -134,12 +134,12 @@ impl Model {
             .unwrap();
     }
 
-    fn compact(&mut self, dice: &mut StdRng) {
+    fn compact(&mut self, rng: &mut StdRng) {
         let (first, last) = (
             *self.entries.keys().next().unwrap(),
             *self.entries.keys().last().unwrap(),
         );
-        let from = dice.random_range(first..=last);
+        let from = rng.random_range(first..=last);
         self.entries = self.entries.split_off(&from);
         self.wal.drop_compacted_tables(Index(from)).unwrap();
     }
@@ -157,7 +157,7 @@ impl Model {
 
 fn open(dir: &Path) -> Wal {
     let root = dir.to_owned();
-    let lock = DataDirLock::take(&Paths { root }).unwrap();
+    let lock = DataDirLock::acquire(&Paths { root }).unwrap();
     Wal::open(&dir.join("wal"), &Arc::new(lock), true).unwrap()
 }
 
@@ -166,7 +166,7 @@ fn open(dir: &Path) -> Wal {
 #[test]
 fn reopened_log_keeps_all_uncompacted_entries() {
     for seed in 0..4 {
-        let (dir, mut dice) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(seed));
+        let (dir, mut rng) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(seed));
         let (wal, entries) = (open(dir.path()), BTreeMap::new());
         let mut model = Model {
             wal,
@@ -174,17 +174,17 @@ fn reopened_log_keeps_all_uncompacted_entries() {
             last: Checksum(0),
         };
         for _ in 0..60 {
-            model.append(&mut dice);
-            match dice.random_range(0..20) {
-                0 => model.truncate(&mut dice),
-                1..=5 => model.compact(&mut dice),
+            model.append(&mut rng);
+            match rng.random_range(0..20) {
+                0 => model.truncate(&mut rng),
+                1..=5 => model.compact(&mut rng),
                 6 => model.wal.flush_when_idle().unwrap(),
                 7 => {
                     drop(model.wal);
                     model.wal = open(dir.path());
                     model.check(seed);
                 }
-                8 => model.wal.reopen(dice.random(), &Faults::default()).unwrap(),
+                8 => model.wal.reopen(rng.random(), &Faults::default()).unwrap(),
                 _ => {}
             }
         }

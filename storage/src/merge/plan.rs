@@ -55,7 +55,7 @@ impl Levels {
 
     /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and
     /// overwritten rows, or `None` under load, when new garbage would accumulate immediately.
-    pub(super) fn plan(
+    pub(super) fn plan_merge(
         &self,
         quiet_garbage: Option<u64>,
         is_tight: bool,
@@ -72,18 +72,18 @@ impl Levels {
             true => (all - self.run_bytes).clamp(CONSTRAINED_MERGE_BYTES_MIN, CONSTRAINED_MERGE_BYTES_MAX),
             false => MERGE_TRIGGER_BYTES,
         };
-        (self.runs >= MERGE_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.regular_plan())
+        (self.runs >= MERGE_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.default_merge_plan())
     }
 
     /// Whether a short merge would substantially reduce the memory use of scans. `largest_bytes` sums the
     /// largest row of each run.
     pub(super) fn has_large_rows(&self, largest_bytes: u64) -> bool {
-        largest_bytes >= SCAN_BYTES_MAX && self.regular_plan() == MergePlan::All
+        largest_bytes >= SCAN_BYTES_MAX && self.default_merge_plan() == MergePlan::All
     }
 
     /// The strategy used when the sorted runs reach a merge threshold. Disk space must be reserved for this
     /// merge.
-    pub(super) fn regular_plan(&self) -> MergePlan {
+    pub(super) fn default_merge_plan(&self) -> MergePlan {
         match self.total_bytes() <= FULL_MERGE_UNDER_LOAD_BYTES_MAX {
             true => MergePlan::All,
             false => MergePlan::Leveled,
@@ -126,18 +126,18 @@ mod tests {
 
     #[test]
     fn merge_is_triggered_by_run_count_and_size() {
-        assert_eq!(levels(31, 250, 500).plan(None, false, TABLE_WRITE_TIME), None);
+        assert_eq!(levels(31, 250, 500).plan_merge(None, false, TABLE_WRITE_TIME), None);
         assert_eq!(
-            levels(32, 1, 500).plan(None, false, TABLE_WRITE_TIME),
+            levels(32, 1, 500).plan_merge(None, false, TABLE_WRITE_TIME),
             Some(MergePlan::All)
         );
-        assert_eq!(levels(4, 80, 40).plan(None, false, TABLE_WRITE_TIME), None);
+        assert_eq!(levels(4, 80, 40).plan_merge(None, false, TABLE_WRITE_TIME), None);
         assert_eq!(
-            levels(4, 80, 40).plan(None, true, TABLE_WRITE_TIME),
+            levels(4, 80, 40).plan_merge(None, true, TABLE_WRITE_TIME),
             Some(MergePlan::All)
         );
         assert_eq!(
-            levels(10, 260, 3_000).plan(None, false, TABLE_WRITE_TIME),
+            levels(10, 260, 3_000).plan_merge(None, false, TABLE_WRITE_TIME),
             Some(MergePlan::Leveled)
         );
         assert!(levels(20, 400, 500).is_merge_overdue() && !levels(1, 900, 0).is_merge_overdue());
@@ -146,20 +146,20 @@ mod tests {
     #[test]
     fn idle_node_merges_on_garbage_or_age() {
         assert_eq!(
-            levels(1, 1, 3_000).plan(Some(900 * MIB), false, TABLE_WRITE_TIME),
+            levels(1, 1, 3_000).plan_merge(Some(900 * MIB), false, TABLE_WRITE_TIME),
             None
         );
         assert_eq!(
-            levels(1, 1, 3_000).plan(Some(1_100 * MIB), false, TABLE_WRITE_TIME),
+            levels(1, 1, 3_000).plan_merge(Some(1_100 * MIB), false, TABLE_WRITE_TIME),
             Some(MergePlan::All)
         );
         let later = TABLE_WRITE_TIME + UNMERGED_AGE_MAX;
         assert_eq!(
-            levels(1, 1, 500).plan(Some(0), false, later),
+            levels(1, 1, 500).plan_merge(Some(0), false, later),
             Some(MergePlan::All)
         );
-        assert_eq!(levels(1, 1, 500).plan(None, false, later), None);
-        assert_eq!(levels(1, 1, 3_000).plan(Some(0), false, later), None);
-        assert_eq!(levels(0, 0, 500).plan(Some(400 * MIB), false, later), None);
+        assert_eq!(levels(1, 1, 500).plan_merge(None, false, later), None);
+        assert_eq!(levels(1, 1, 3_000).plan_merge(Some(0), false, later), None);
+        assert_eq!(levels(0, 0, 500).plan_merge(Some(400 * MIB), false, later), None);
     }
 }

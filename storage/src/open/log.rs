@@ -10,10 +10,10 @@ use super::OpenContext;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
-use crate::finding::Finding;
+use crate::finding::RecoveryFinding;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
-use crate::journal::{self, Database, JournalRepairs};
-use crate::log::{Chain, LogReader, Wal, WalChange, entry_position};
+use crate::journal::{self, DatabaseKind, JournalRepairs};
+use crate::log::{LogScan, LogReader, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
 use crate::snapshot::SnapshotFile;
@@ -23,19 +23,19 @@ use crate::table::Tables;
 const COPY_BATCH_BYTES: usize = 4 << 20;
 
 /// The log found in the data directory, and the planned changes.
-pub(super) struct Log {
+pub(super) struct RecoveredLog {
     pub(super) wal: Wal,
     pub(super) hard: HardStateRecord,
     /// The compaction point of the log after the planned changes.
     pub(super) base: CompactionRecord,
-    pub(super) chain: Chain,
+    pub(super) chain: LogScan,
     /// Whether all entries are discarded and the log is reset to start after `base`.
     pub(super) restart: bool,
     /// The corruption that requires copying the usable entries into a new database and quarantining the current one.
     pub(super) damage: Option<String>,
 }
 
-impl Log {
+impl RecoveredLog {
     /// The last entry after the planned changes.
     pub(super) fn last(&self) -> LogBase {
         if self.restart {
@@ -69,8 +69,8 @@ impl Log {
 impl OpenContext {
     /// Opens the log and verifies its checksum chain. A log that cannot be opened is quarantined. The start of the new
     /// one is then determined from the state tables.
-    pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<Log, OpenError> {
-        let survey = self.restore_manifests(survey, Database::Wal)?;
+    pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<RecoveredLog, OpenError> {
+        let survey = self.restore_manifests(survey, DatabaseKind::Wal)?;
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
         }
@@ -78,8 +78,8 @@ impl OpenContext {
         // compaction.
         let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
         self.scan_log()?;
-        survey.prepare(&self.folder.paths, &mut self.findings)?;
-        let opened = self.open_wal(&self.folder.paths.wal());
+        survey.prepare_for_open(&self.data_dir.paths, &mut self.findings)?;
+        let opened = self.open_wal(&self.data_dir.paths.wal());
         let found = opened.and_then(|wal| Ok(wal.read_metadata_records()?.map(|records| (wal, records))));
         let (wal, (hard, base)) = match (found, &damage) {
             (Ok(Some(found)), _) => found,
@@ -94,7 +94,7 @@ impl OpenContext {
         };
         self.boot = self.boot.max(Boot(hard.boot.0 + 1));
         let chain = self.read_chain(&wal, base.base, damage.as_deref())?;
-        Ok(Log {
+        Ok(RecoveredLog {
             wal,
             hard,
             base,
@@ -106,11 +106,11 @@ impl OpenContext {
 
     /// Reads the log and verifies its checksum chain. A read error is only treated as the end of the log if known
     /// corruption explains it.
-    fn read_chain(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
+    fn read_chain(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<LogScan, StorageError> {
         let mut chain = wal.read_chain(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
             let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;
-            chain.broken = Some(damage.to_owned());
+            chain.break_reason = Some(damage.to_owned());
         }
         Ok(chain)
     }
@@ -126,15 +126,15 @@ impl OpenContext {
         }
         Wal::open(
             dir,
-            &self.folder.lock,
-            self.room.check_space_for_run(bytes).is_ok(),
+            &self.data_dir.lock,
+            self.disk_budget.check_space_for_flush(bytes).is_ok(),
         )
     }
 
     fn scan_log(&mut self) -> Result<(), OpenError> {
-        let wal = self.folder.paths.wal();
-        let scan = journal::scan_journals(&wal, Database::Wal)?;
-        if !scan.missing.is_empty() {
+        let wal = self.data_dir.paths.wal();
+        let scan = journal::scan_journals(&wal, DatabaseKind::Wal)?;
+        if !scan.other_corruption.is_empty() {
             self.fail_if_corrupt_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
         }
         if scan.is_damaged() {
@@ -150,14 +150,14 @@ impl OpenContext {
         }
         self.fail_if_only_voter()?;
         self.truncate_journals(&scan)?;
-        Ok(journal::rewrite_newest_journal(&wal, &self.folder.faults)?)
+        Ok(journal::rewrite_newest_journal(&wal, &self.data_dir.faults)?)
     }
 
     pub(super) fn truncate_journals(&mut self, scan: &JournalRepairs) -> Result<(), OpenError> {
         for cut in &scan.torn {
             let copy = self.truncate_journal(cut, false)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
-            self.findings.push(Finding::TornTail {
+            self.findings.push(RecoveryFinding::TornTail {
                 journal,
                 reason,
                 offset,
@@ -167,7 +167,7 @@ impl OpenContext {
         for cut in &scan.damaged {
             let copy = self.truncate_journal(cut, true)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
-            self.findings.push(Finding::Damage {
+            self.findings.push(RecoveryFinding::Damage {
                 journal,
                 reason,
                 offset,
@@ -182,24 +182,24 @@ impl OpenContext {
         cut: &journal::JournalTruncation,
         whole: bool,
     ) -> Result<std::path::PathBuf, StorageError> {
-        journal::quarantine_and_truncate(&self.folder.paths, cut, whole, &self.folder.faults)
+        journal::quarantine_and_truncate(&self.data_dir.paths, cut, whole, &self.data_dir.faults)
     }
 
-    fn replace_log(&mut self, reason: String) -> Result<Log, OpenError> {
+    fn replace_log(&mut self, reason: String) -> Result<RecoveredLog, OpenError> {
         let text = format!("the log is unusable: {reason}");
         self.fail_if_corrupt_only_voter(&text)?;
         self.mark_suspect(text)?;
-        let path = self.folder.paths.wal();
-        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &path)? {
-            self.findings.push(Finding::LogMoved { reason, moved });
+        let path = self.data_dir.paths.wal();
+        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &path)? {
+            self.findings.push(RecoveryFinding::LogMoved { reason, moved });
         }
         let wal = self.open_wal(&path)?;
-        dir::sync_directory(&self.folder.paths.root)?;
-        Ok(Log {
+        dir::sync_directory(&self.data_dir.paths.root)?;
+        Ok(RecoveredLog {
             wal,
             hard: HardStateRecord::default(),
             base: CompactionRecord::default(),
-            chain: Chain::new(LogBase::default()),
+            chain: LogScan::new(LogBase::default()),
             restart: true,
             damage: None,
         })
@@ -207,16 +207,16 @@ impl OpenContext {
 
     /// If a table of the log is corrupt but all entries after the applied position are intact, drops the
     /// earlier entries. They are already applied, so nothing is lost.
-    pub(super) fn skip_corrupt_prefix(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
+    pub(super) fn skip_corrupt_prefix(&mut self, log: &mut RecoveredLog, tables: &Tables) -> Result<(), OpenError> {
         let applied = tables.applied_position();
         let Some(membership) = membership::membership_at_index(&self.memberships, applied.id.index) else {
             return Ok(());
         };
-        if log.damage.is_none() || log.chain.broken.is_none() || applied.id.index <= log.chain.last.id.index {
+        if log.damage.is_none() || log.chain.break_reason.is_none() || applied.id.index <= log.chain.last.id.index {
             return Ok(());
         }
         let chain = self.read_chain(&log.wal, applied, log.damage.as_deref())?;
-        if chain.broken.is_none() {
+        if chain.break_reason.is_none() {
             log.base = CompactionRecord {
                 base: applied,
                 membership: Some((applied.id.index, membership.clone())),
@@ -227,14 +227,14 @@ impl OpenContext {
     }
 
     /// Takes the memberships from the log, and checks that its checksum chain reaches its last key.
-    pub(super) fn check_chain(&mut self, log: &Log) -> Result<(), OpenError> {
+    pub(super) fn check_chain(&mut self, log: &RecoveredLog) -> Result<(), OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         memberships.extend(log.chain.memberships.iter().cloned());
         if !memberships.is_empty() {
             self.memberships = memberships;
         }
         self.fail_if_only_voter()?;
-        let Some(reason) = &log.chain.broken else {
+        let Some(reason) = &log.chain.break_reason else {
             return Ok(());
         };
         let text = format!("the log is incomplete: {reason}");
@@ -245,7 +245,7 @@ impl OpenContext {
     }
 
     /// Checks that the log contains all entries up to the recorded fsync position.
-    pub(super) fn check_synced_position(&mut self, log: &mut Log) -> Result<(), OpenError> {
+    pub(super) fn check_synced_position(&mut self, log: &mut RecoveredLog) -> Result<(), OpenError> {
         let synced = self.mark.synced;
         if log.restart || synced.id.index < log.base.base.id.index {
             return Ok(());
@@ -261,7 +261,7 @@ impl OpenContext {
             let configuration = snapshot.meta().configuration.clone();
             self.memberships = vec![(synced.id.index, configuration.clone())];
             log.plan_reset(synced, Some((synced.id.index, configuration)));
-            self.findings.push(Finding::LogRestarted(synced.id.index));
+            self.findings.push(RecoveryFinding::LogRestarted(synced.id.index));
             return Ok(());
         }
         let end = log.last().id;
@@ -283,13 +283,13 @@ impl OpenContext {
     /// Copies the usable entries and `records` into a new database, and then quarantines the entire current one.
     pub(super) fn rewrite_log(
         &mut self,
-        mut log: Log,
+        mut log: RecoveredLog,
         records: &WalChange,
         reason: String,
-    ) -> Result<Log, OpenError> {
-        let paths = self.folder.paths.clone();
+    ) -> Result<RecoveredLog, OpenError> {
+        let paths = self.data_dir.paths.clone();
         let (mut next, end) = (log.base.base.id.index.next(), log.last().id.index.next());
-        let copy = Wal::open(&paths.new_wal_dir(), &self.folder.lock, true)?;
+        let copy = Wal::open(&paths.new_wal_dir(), &self.data_dir.lock, true)?;
         let reader = LogReader::new(log.wal, Arc::new(AtomicU64::new(next.0)));
         while next < end {
             let entries = reader
@@ -311,7 +311,7 @@ impl OpenContext {
         finish_rewrite(&paths)?;
         if let Some(moved) = moved {
             crate::recover::record_last_entry(&moved, log.chain.last.id)?;
-            self.findings.push(Finding::LogMoved { reason, moved });
+            self.findings.push(RecoveryFinding::LogMoved { reason, moved });
         }
         log.wal = self.open_wal(&paths.wal())?;
         Ok(log)

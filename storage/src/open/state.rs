@@ -3,11 +3,11 @@
 use raft::{Configuration, Index, LogBase};
 
 use super::OpenContext;
-use super::log::Log;
+use super::log::RecoveredLog;
 use crate::database::DatabaseScan;
 use crate::error::{OpenError, StorageError};
-use crate::finding::Finding;
-use crate::journal::{self, Database};
+use crate::finding::RecoveryFinding;
+use crate::journal::{self, DatabaseKind};
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 use crate::{StateLayout, dir, membership};
@@ -21,27 +21,27 @@ impl OpenContext {
     pub(super) fn open_state(
         &mut self,
         survey: DatabaseScan,
-        log: &Log,
+        log: &RecoveredLog,
     ) -> Result<TablesOrCorruption, OpenError> {
-        let survey = self.restore_manifests(survey, Database::State)?;
+        let survey = self.restore_manifests(survey, DatabaseKind::State)?;
         if !survey.damage.is_empty() {
             return Ok(Err(survey.damage.join("; ")));
         }
         if self.repairs_state
-            || (log.chain.broken.is_none() && !log.restart && self.can_rebuild_state(log)?)
+            || (log.chain.break_reason.is_none() && !log.restart && self.can_rebuild_state(log)?)
         {
             let damage = survey.verify()?;
             if !damage.is_empty() {
                 return Ok(Err(damage.join("; ")));
             }
         }
-        let scan = journal::scan_journals(&self.folder.paths.state(), Database::State)?;
+        let scan = journal::scan_journals(&self.data_dir.paths.state_dir(), DatabaseKind::State)?;
         if scan.is_damaged() {
             return Ok(Err(scan.describe()));
         }
         self.truncate_journals(&scan)?;
-        survey.prepare(&self.folder.paths, &mut self.findings)?;
-        let opened = Tables::open(&self.folder.tables_context(self.room.clone()));
+        survey.prepare_for_open(&self.data_dir.paths, &mut self.findings)?;
+        let opened = Tables::open(&self.data_dir.tables_context(self.disk_budget.clone()));
         match opened.and_then(|tables| {
             tables
                 .map(|it| it.interrupted_install_position().map(|_| it))
@@ -82,7 +82,7 @@ impl OpenContext {
     /// Replaces unusable tables, and reconciles the applied position of the tables with the log.
     pub(super) fn recover_state(
         &mut self,
-        log: &mut Log,
+        log: &mut RecoveredLog,
         found: TablesOrCorruption,
     ) -> Result<Tables, OpenError> {
         let tables = match found {
@@ -94,13 +94,13 @@ impl OpenContext {
     }
 
     /// Whether the log begins with the first entry, or continues from a snapshot.
-    fn can_rebuild_state(&self, log: &Log) -> Result<bool, StorageError> {
+    fn can_rebuild_state(&self, log: &RecoveredLog) -> Result<bool, StorageError> {
         Ok(log.base.base == LogBase::default() || self.snapshot_matching_log(log)?.is_some())
     }
 
     /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
     /// the leader must resend everything.
-    fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
+    fn replace_state(&mut self, log: &mut RecoveredLog, reason: String) -> Result<Tables, OpenError> {
         if !self.can_rebuild_state(log)? {
             let text = format!(
                 "the state tables are unusable ({reason}), and no snapshot is available to rebuild them"
@@ -109,17 +109,17 @@ impl OpenContext {
             self.mark_suspect(text)?;
             log.plan_reset(LogBase::default(), self.newest_membership());
         }
-        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.state())? {
-            self.findings.push(Finding::StateMoved { reason, moved });
+        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())? {
+            self.findings.push(RecoveryFinding::StateMoved { reason, moved });
         }
-        let tables = Tables::open(&self.folder.tables_context(self.room.clone()))?;
-        dir::sync_directory(&self.folder.paths.root)?;
+        let tables = Tables::open(&self.data_dir.tables_context(self.disk_budget.clone()))?;
+        dir::sync_directory(&self.data_dir.paths.root)?;
         Ok(tables.ok_or(StorageError::StateRecord { what: "applied" })?)
     }
 
     /// The newest snapshot, if the log can continue from it: it is not older than the log's base, and its last entry is
     /// in the log or after its end.
-    fn snapshot_matching_log(&self, log: &Log) -> Result<Option<SnapshotFile>, StorageError> {
+    fn snapshot_matching_log(&self, log: &RecoveredLog) -> Result<Option<SnapshotFile>, StorageError> {
         let Some(file) = self.snapshots.latest_file() else {
             return Ok(None);
         };
@@ -132,27 +132,27 @@ impl OpenContext {
     }
 
     /// Completes an installation that was interrupted by a crash.
-    fn finish_install(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    fn finish_install(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         let Some(point) = tables.interrupted_install_position()? else {
             return Ok(tables);
         };
         match self.snapshots.latest_file() {
             Some(file) if file.log_position().id.index >= point.id.index && file.is_intact()? => {
                 let installed = tables.install(&file)?;
-                self.findings.push(Finding::StateInstalled(installed.id.index));
+                self.findings.push(RecoveryFinding::StateInstalled(installed.id.index));
                 Ok(tables)
             }
             _ => self.discard_state(log, tables, "the snapshot that was being installed is missing"),
         }
     }
 
-    fn discard_state(&mut self, log: &mut Log, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
+    fn discard_state(&mut self, log: &mut RecoveredLog, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
         drop(tables);
         self.replace_state(log, reason.to_owned())
     }
 
     /// Checks that the applied position is in the log.
-    fn reconcile_with_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    fn reconcile_with_log(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         let applied = tables.applied_position();
         let base = log.base.base;
         if applied.id.index < base.id.index {
@@ -186,10 +186,10 @@ impl OpenContext {
     }
 
     /// Handles tables whose applied position is before the start of the log. A snapshot must fill the gap.
-    fn catch_up_state(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    fn catch_up_state(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         if let Some(file) = self.snapshot_matching_log(log)? {
             let installed = tables.install(&file)?;
-            self.findings.push(Finding::StateInstalled(installed.id.index));
+            self.findings.push(RecoveryFinding::StateInstalled(installed.id.index));
             if installed.id.index > log.last().id.index {
                 // This snapshot is complete and was sent by a leader, so everything in it is committed. The entries
                 // before it are not needed any more.
@@ -207,7 +207,7 @@ impl OpenContext {
         Ok(tables)
     }
 
-    fn reset_log(&mut self, log: &mut Log, point: LogBase) {
+    fn reset_log(&mut self, log: &mut RecoveredLog, point: LogBase) {
         // A node that was allowed to start as the only voter must remain the only voter, even if it has not
         // applied the latest membership.
         let is_lone = membership::is_only_voter(&self.memberships, self.mark.node_id);
@@ -218,7 +218,7 @@ impl OpenContext {
         };
         let membership = known.map(|configuration| (point.id.index, configuration));
         log.plan_reset(point, membership.or_else(|| self.newest_membership()));
-        self.findings.push(Finding::LogRestarted(point.id.index));
+        self.findings.push(RecoveryFinding::LogRestarted(point.id.index));
     }
 
     fn newest_membership(&self) -> Option<(Index, Configuration)> {

@@ -39,7 +39,7 @@ pub fn private_file_options() -> OpenOptions {
 pub fn exhausted_file_limit(error: &io::Error) -> Option<FileLimit> {
     match Errno::from_io_error(error)? {
         Errno::MFILE => Some(FileLimit::Process),
-        Errno::NFILE => Some(FileLimit::Machine),
+        Errno::NFILE => Some(FileLimit::System),
         _ => None,
     }
 }

@@ -9,8 +9,8 @@ use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Format, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::journal::{self, Database, JournalRepairs};
-use crate::mark::{Mark, Slots};
+use crate::journal::{self, DatabaseKind, JournalRepairs};
+use crate::mark::{LogCheckpoint, CheckpointSlots};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
 
@@ -20,7 +20,7 @@ pub struct Inspection {
     /// Contents of the FORMAT file, if it is readable.
     pub format: Option<Format>,
     /// Contents of the file `mark`: the node's identity, vote and last fsynced log position.
-    pub slots: Slots,
+    pub slots: CheckpointSlots,
     /// Result of scanning the journals of the log.
     pub log: JournalRepairs,
     /// Result of scanning the journals of the state tables.
@@ -32,7 +32,7 @@ pub struct Inspection {
     /// Number of tables and snapshots that were read.
     pub verified: usize,
     /// The file names in the quarantine directory `aside/`, oldest first.
-    pub aside: Vec<String>,
+    pub quarantined_names: Vec<String>,
     /// The quarantined logs and where each of them ends.
     pub quarantined_logs: Vec<super::QuarantinedLog>,
     /// Highest index in the readable journals of the log. Table files are not considered.
@@ -40,7 +40,7 @@ pub struct Inspection {
     /// The cluster members according to the file `members`.
     pub members: Vec<Member>,
     /// Whether this node is the only voter.
-    pub lone: bool,
+    pub is_only_voter: bool,
 }
 
 /// Inspects a data directory, and verifies every file that has a checksum. Changes nothing except the lock file.
@@ -55,10 +55,10 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
             folder: paths.root.clone(),
         });
     }
-    let log = journal::scan_journals(&paths.wal(), Database::Wal)?;
-    let state = journal::scan_journals(&paths.state(), Database::State)?;
-    let log_survey = DatabaseScan::with_quick_checks(&paths.wal(), Database::Wal)?;
-    let state_survey = DatabaseScan::with_quick_checks(&paths.state(), Database::State)?;
+    let log = journal::scan_journals(&paths.wal(), DatabaseKind::Wal)?;
+    let state = journal::scan_journals(&paths.state_dir(), DatabaseKind::State)?;
+    let log_survey = DatabaseScan::with_quick_checks(&paths.wal(), DatabaseKind::Wal)?;
+    let state_survey = DatabaseScan::with_quick_checks(&paths.state_dir(), DatabaseKind::State)?;
     let (damage, verified) = verify(paths, [&log_survey, &state_survey])?;
     let memberships = membership::load(&paths.members_file())?.unwrap_or_default();
     let node = directory.identity().map_or(NodeId(0), |(node, _, _)| node);
@@ -70,13 +70,13 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
         damage,
         is_state_unreadable: state_survey.damage.len() > state_survey.without_manifest.len(),
         verified,
-        aside: super::unquarantine::quarantined_names(paths)?,
+        quarantined_names: super::unquarantine::quarantined_names(paths)?,
         journal_last: last_index_in_journals(&paths.wal())?,
         quarantined_logs: super::quarantined_logs(&paths.root)?,
         members: newest_membership(&memberships)
             .map(|it| it.members.values().cloned().collect())
             .unwrap_or_default(),
-        lone: membership::is_only_voter(&memberships, node),
+        is_only_voter: membership::is_only_voter(&memberships, node),
     })
 }
 
@@ -128,24 +128,24 @@ impl fmt::Display for Inspection {
             None => writeln!(f, "data directory: the FORMAT file is missing or corrupt")?,
         }
         match &self.slots {
-            Slots::Missing => writeln!(
+            CheckpointSlots::Missing => writeln!(
                 f,
                 "mark: missing; the record of votes and acknowledgements is lost"
             )?,
-            Slots::Lost => {
+            CheckpointSlots::Lost => {
                 writeln!(
                     f,
                     "mark: both slots unreadable; the record of votes and acknowledgements is lost"
                 )?;
             }
-            Slots::Read { mark, one_bad, .. } => fmt_mark(f, mark, *one_bad)?,
+            CheckpointSlots::Read { mark, one_bad, .. } => fmt_checkpoint(f, mark, *one_bad)?,
         }
         let members: Vec<String> = self
             .members
             .iter()
             .map(|member| format!("{} ({})", member.id, member.address))
             .collect();
-        let alone = if self.lone {
+        let alone = if self.is_only_voter {
             "; this node is the only voter"
         } else {
             ""
@@ -154,15 +154,15 @@ impl fmt::Display for Inspection {
         if let Some(last) = self.journal_last {
             writeln!(f, "log: the journals contain entries up to {last}")?;
             // After a snapshot, the journals may have only older entries.
-            if let Slots::Read { mark, .. } = &self.slots
+            if let CheckpointSlots::Read { mark, .. } = &self.slots
                 && last < mark.synced.id.index
                 && mark.snapshot != mark.synced.id
             {
                 writeln!(f, "log: SUSPECT: later entries were acknowledged but are missing")?;
             }
         }
-        fmt_scan(f, "log", &self.log)?;
-        fmt_scan(f, "state", &self.state)?;
+        fmt_journal_scan(f, "log", &self.log)?;
+        fmt_journal_scan(f, "state", &self.state)?;
         writeln!(
             f,
             "files: table and snapshot checksums verified: {}",
@@ -171,15 +171,15 @@ impl fmt::Display for Inspection {
         for damage in &self.damage {
             writeln!(f, "files: DAMAGED: {damage}")?;
         }
-        if self.is_state_unreadable && self.lone {
+        if self.is_state_unreadable && self.is_only_voter {
             writeln!(
                 f,
                 "state: unreadable without these files; unless the next start rebuilds it from the log, accepting \
                  the loss discards ALL configs, users and permissions: restore a backup instead"
             )?;
         }
-        if !self.aside.is_empty() {
-            writeln!(f, "quarantine: {}", self.aside.join(", "))?;
+        if !self.quarantined_names.is_empty() {
+            writeln!(f, "quarantine: {}", self.quarantined_names.join(", "))?;
         }
         for log in &self.quarantined_logs {
             writeln!(f, "quarantine: {log}")?;
@@ -188,7 +188,7 @@ impl fmt::Display for Inspection {
     }
 }
 
-fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Result {
+fn fmt_checkpoint(f: &mut fmt::Formatter<'_>, mark: &LogCheckpoint, one_bad: bool) -> fmt::Result {
     write!(
         f,
         "mark: start count {}, term {}, synced up to entry {} of term {}",
@@ -203,7 +203,7 @@ fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Resu
     writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })
 }
 
-fn fmt_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairs) -> fmt::Result {
+fn fmt_journal_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairs) -> fmt::Result {
     writeln!(f, "{name}: intact journal batches: {}", scan.batches)?;
     for cut in &scan.torn {
         let bytes = cut.ends_at.saturating_sub(cut.offset);

@@ -14,7 +14,7 @@ use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::journal::{self, Database};
+use crate::journal::{self, DatabaseKind};
 use crate::log::{Wal, WalChange, entry_position};
 
 /// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
@@ -106,7 +106,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     let Some((_, base)) = other.read_metadata_records()? else {
         return Err(unusable("the log's metadata is missing or corrupt".to_owned()));
     };
-    let opened = directory.start(super::options(layout))?;
+    let opened = directory.start(super::recovery_options(layout))?;
     let (own, last) = (&opened.writer.state, opened.recovered.last);
     // Entries above the commit index of this node may be replaced, as a leader would replace them.
     let joint = opened.recovered.hard_state.commit.max(base.base.id.index);
@@ -151,10 +151,10 @@ fn open_source_log(dir: &DataDir, source: &Path) -> Result<Wal, String> {
     if !source.join("keyspaces").is_dir() {
         return Err("no log found at this path".to_owned());
     }
-    let damage = DatabaseScan::with_quick_checks(source, Database::Wal)
+    let damage = DatabaseScan::with_quick_checks(source, DatabaseKind::Wal)
         .map_err(text)?
         .damage;
-    let scan = journal::scan_journals(source, Database::Wal).map_err(text)?;
+    let scan = journal::scan_journals(source, DatabaseKind::Wal).map_err(text)?;
     if !damage.is_empty() {
         return Err(damage.join("; "));
     }

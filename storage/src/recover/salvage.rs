@@ -4,7 +4,7 @@
 //! entire range is discarded, and no stale row reappears.
 
 use crate::error::{OpenError, StorageError};
-use crate::finding::Finding;
+use crate::finding::RecoveryFinding;
 use crate::table::{KEY_BYTES_MAX, Table, TablesView};
 use crate::{OpenedStorage, membership};
 
@@ -15,7 +15,7 @@ const KEY_UPPER_BOUND: &[u8] = &[u8::MAX; 64];
 pub(super) fn create_snapshot(
     opened: &OpenedStorage,
     may_lose: &[(Table, &'static str)],
-) -> Result<Vec<Finding>, OpenError> {
+) -> Result<Vec<RecoveryFinding>, OpenError> {
     let view = opened.tables.view();
     let point = view.applied_position();
     let memberships = &opened.recovered.configurations;
@@ -35,7 +35,7 @@ pub(super) fn create_snapshot(
                         return Err(OpenError::NoSalvage { table: table.0 });
                     };
                     next = first_readable_key(&view, table, unreadable.clone())?;
-                    findings.push(Finding::RowsLost {
+                    findings.push(RecoveryFinding::RowsLost {
                         table: name,
                         from: display_key(&unreadable),
                         to: next.as_deref().map_or_else(|| "the end".to_owned(), display_key),

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use raft::Boot;
 
-use super::{RecoveryReport, report};
+use super::{RecoveryReport, build_report};
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::journal::Database;
-use crate::mark::{Mark, MarkFile, Slots};
+use crate::journal::DatabaseKind;
+use crate::mark::{LogCheckpoint, CheckpointFile, CheckpointSlots};
 use crate::open::{self, OpenMode};
 use crate::{StateLayout, membership};
 
@@ -28,7 +28,7 @@ pub struct UnquarantineReport {
     /// Whether a leader must confirm that this node has caught up before it counts towards a quorum again.
     pub is_suspect: bool,
     /// Whether the log predates this node's re-initialization, so that the node is not a voter in it.
-    pub is_stranger: bool,
+    pub is_earlier_incarnation: bool,
 }
 
 /// Restores the newest log and the newest state among the `wanted` names in the quarantine directory `aside/`, or among
@@ -48,16 +48,16 @@ pub fn unquarantine(
     let chosen = select_quarantined_dirs(&paths, wanted)?;
     for (source, place) in &chosen {
         let database = if *place == paths.wal() {
-            Database::Wal
+            DatabaseKind::Wal
         } else {
-            Database::State
+            DatabaseKind::State
         };
         reject_if_corrupt(source, database, !wanted.is_empty())?;
     }
-    let Slots::Read { mark, sequence, .. } = directory.slots else {
+    let CheckpointSlots::Read { mark, sequence, .. } = directory.slots else {
         return Err(OpenError::MarkLost { folder: paths.root });
     };
-    MarkFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(Mark {
+    CheckpointFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(LogCheckpoint {
         suspicion: Some(Boot(mark.boot.0 + 1)),
         is_old_copy: false,
         ..mark
@@ -87,20 +87,20 @@ pub fn unquarantine(
     } else {
         OpenMode::Normal
     };
-    let opened = open::open(DataDir::open(&paths.root)?, super::options(layout), mode)?;
+    let opened = open::open(DataDir::open(&paths.root)?, super::recovery_options(layout), mode)?;
     let (node, newest) = (opened.identity, opened.recovered.configurations.last());
     let listed = newest.and_then(|(_, configuration)| configuration.members.get(&node.id));
     Ok(UnquarantineReport {
-        is_stranger: listed.is_some_and(|member| member.incarnation != node.incarnation),
+        is_earlier_incarnation: listed.is_some_and(|member| member.incarnation != node.incarnation),
         moves,
-        recovery: report(&opened, Some(mark.synced.id.index)),
+        recovery: build_report(&opened, Some(mark.synced.id.index)),
         is_suspect: opened.recovered.suspicion.is_some(),
     })
 }
 
 /// Most quarantined data is in fact corrupt. A database that can at least be opened is accepted if the operator named
 /// it explicitly.
-fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
+fn reject_if_corrupt(source: &Path, database: DatabaseKind, is_named: bool) -> Result<(), OpenError> {
     let survey = DatabaseScan::with_quick_checks(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {
         false => (survey.damage, "the database cannot be opened"),
@@ -109,7 +109,7 @@ fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Resul
     };
     match damage.is_empty() {
         true => Ok(()),
-        false => Err(OpenError::AsideDamaged {
+        false => Err(OpenError::QuarantineCorrupt {
             reason: damage.join("; "),
             hint,
         }),
@@ -118,7 +118,7 @@ fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Resul
 
 /// Selects the directories in `aside/` to restore, each with its destination.
 fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, OpenError> {
-    let lacks = |what: String| OpenError::NotAside {
+    let lacks = |what: String| OpenError::NotQuarantined {
         folder: paths.quarantine_dir(),
         what,
     };
@@ -164,7 +164,7 @@ impl fmt::Display for UnquarantineReport {
             writeln!(f, "moved {} to {}", from.display(), to.display())?;
         }
         write!(f, "{}", self.recovery)?;
-        if self.is_stranger {
+        if self.is_earlier_incarnation {
             write!(
                 f,
                 "\nthis log belongs to an earlier incarnation of the node, so the node is not a voter in it; run \

@@ -37,7 +37,7 @@ pub enum StreamError {
 pub struct SnapshotStream<R> {
     reader: R,
     /// Number of remaining bytes in the source.
-    left: u64,
+    remaining_bytes: u64,
     point: LogBase,
     configuration: Configuration,
     /// crc32 of the previous block; for the first block, of the header.
@@ -58,7 +58,7 @@ impl<R: Read> SnapshotStream<R> {
     pub fn new(reader: R, size_bytes: u64) -> Result<SnapshotStream<R>, StreamError> {
         let mut this = SnapshotStream {
             reader,
-            left: size_bytes,
+            remaining_bytes: size_bytes,
             point: LogBase::default(),
             configuration: Configuration::default(),
             chain: 0,
@@ -103,12 +103,12 @@ impl<R: Read> SnapshotStream<R> {
     }
 
     fn read(&mut self, length: usize) -> Result<Vec<u8>, StreamError> {
-        if length as u64 > self.left {
+        if length as u64 > self.remaining_bytes {
             return Err(StreamError::Damaged("the snapshot data is truncated"));
         }
         let mut bytes = vec![0; length];
         self.reader.read_exact(&mut bytes)?;
-        self.left -= length as u64;
+        self.remaining_bytes -= length as u64;
         Ok(bytes)
     }
 
@@ -138,7 +138,7 @@ impl<R: Read> SnapshotStream<R> {
         if fields.bytes(8) != Some(TRAILER_MAGIC) || fields.u32() != trailer_crc(self.chain, rows) {
             return Err(StreamError::Damaged("invalid magic number or checksum in the snapshot trailer"));
         }
-        if rows != self.rows || self.left != 0 {
+        if rows != self.rows || self.remaining_bytes != 0 {
             return Err(StreamError::Damaged("the snapshot has missing rows or trailing bytes"));
         }
         self.finished = true;

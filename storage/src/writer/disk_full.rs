@@ -34,10 +34,10 @@ impl Writer<'_> {
         if self.state.space.level() != DiskSpaceLevel::Ample {
             self.state
                 .ballast
-                .release_for_write(self.state.room.free_bytes(), bytes);
+                .release_for_write(self.state.disk_budget.free_bytes(), bytes);
         }
         while let Err(error) = self.state.wal.commit(change) {
-            self.reopen_after(error, bytes)?;
+            self.reopen_if_disk_full(error, bytes)?;
             self.wait_for_disk_space(bytes)?;
         }
         Ok(())
@@ -49,7 +49,7 @@ impl Writer<'_> {
     ) -> Result<(), StorageError> {
         loop {
             match membership::store(&self.state.members_path, memberships, &self.state.faults) {
-                Err(error) if error.is_disk_full() && self.state.room.is_failure_due_to_disk_full(0) => {
+                Err(error) if error.is_disk_full() && self.state.disk_budget.is_failure_due_to_disk_full(0) => {
                     self.wait_for_disk_space(0)?
                 }
                 stored => return stored,
@@ -58,9 +58,9 @@ impl Writer<'_> {
     }
 
     /// Reopens the log if a flush has filled the volume, and restores its worker when there is free space.
-    pub(super) fn keep_log_open(&mut self) -> Result<(), StorageError> {
+    pub(super) fn reopen_log_if_needed(&mut self) -> Result<(), StorageError> {
         if let Err(error) = self.state.wal.check_not_poisoned() {
-            return self.reopen_after(error, 0);
+            return self.reopen_if_disk_full(error, 0);
         }
         if !self.state.wal.has_worker() && self.has_space_to_flush() {
             self.state.wal.reopen(true, &self.state.faults)?;
@@ -73,17 +73,17 @@ impl Writer<'_> {
         !is_critical
             && self
                 .state
-                .room
-                .check_space_for_run(self.state.wal.pending_bytes())
+                .disk_budget
+                .check_space_for_flush(self.state.wal.pending_bytes())
                 .is_ok()
     }
 
     /// Reopens the log without a worker if a full volume explains the error. Otherwise returns the error.
-    fn reopen_after(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
+    fn reopen_if_disk_full(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
         if !error.may_be_disk_full()
             || !self
                 .state
-                .room
+                .disk_budget
                 .is_failure_due_to_disk_full(bytes + self.state.wal.pending_bytes())
         {
             return Err(error);
@@ -122,7 +122,7 @@ impl Writer<'_> {
         let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
         if store.is_waiting_for_space() {
             // While rows cannot be flushed, for whatever reason, no additional ones may be accepted.
-            pending_bytes = pending_bytes.max(self.state.room.free_bytes());
+            pending_bytes = pending_bytes.max(self.state.disk_budget.free_bytes());
         }
         let changed = self.state.space.measure(pending_bytes);
         let (space, metrics) = (&self.state.space, &self.state.metrics);
@@ -137,7 +137,7 @@ impl Writer<'_> {
             self.state.ballast.fill();
         }
         if let Some(level) = changed {
-            log_space(self.data_dir(), space);
+            log_disk_space_level(self.data_dir(), space);
             (self.complete)(WriterEvent::Space(level));
         }
         changed.is_some()
@@ -145,7 +145,7 @@ impl Writer<'_> {
 }
 
 /// Logs which requests are rejected for lack of disk space, and what to do.
-fn log_space(folder: &Path, space: &SpaceMonitor) {
+fn log_disk_space_level(folder: &Path, space: &SpaceMonitor) {
     let (folder, free_bytes, needed_bytes) =
         (folder.display(), space.free_bytes(), space.required_free_bytes());
     match space.level() {

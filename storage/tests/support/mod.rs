@@ -86,11 +86,11 @@ pub(crate) struct Node {
     pub(crate) snapshots: Snapshots,
     pub(crate) recovered: raft::RecoveredState,
     pub(crate) identity: raft::Identity,
-    pub(crate) findings: Vec<storage::Finding>,
+    pub(crate) findings: Vec<storage::RecoveryFinding>,
     pub(crate) last: LogBase,
     pub(crate) hard_state: HardState,
     token: u64,
-    is_ample: Arc<AtomicBool>,
+    has_space: Arc<AtomicBool>,
 }
 
 impl Node {
@@ -101,8 +101,8 @@ impl Node {
             checksum: opened.recovered.last_checksum,
         };
         let hard_state = opened.recovered.hard_state;
-        let is_ample = Arc::new(AtomicBool::new(true));
-        let reported = Arc::clone(&is_ample);
+        let has_space = Arc::new(AtomicBool::new(true));
+        let reported = Arc::clone(&has_space);
         let handle = opened.writer.start(move |completion| {
             if let WriterEvent::Space(space) = completion {
                 reported.store(space == raft::DiskSpaceLevel::Ample, Ordering::SeqCst);
@@ -121,13 +121,13 @@ impl Node {
             last,
             hard_state,
             token: 0,
-            is_ample,
+            has_space,
         }
     }
 
     /// Returns whether there is enough free space for writes to be accepted.
     pub(crate) fn has_enough_space(&self) -> bool {
-        self.is_ample.load(Ordering::SeqCst)
+        self.has_space.load(Ordering::SeqCst)
     }
 
     pub(crate) fn open(dir: &Path) -> Node {
@@ -151,7 +151,7 @@ impl Node {
             term: Term(term),
             index: self.last.id.index.next(),
         };
-        let entry = Entry::seal(id, kind, Bytes::copy_from_slice(payload), self.last.checksum);
+        let entry = Entry::with_checksum(id, kind, Bytes::copy_from_slice(payload), self.last.checksum);
         self.last = LogBase {
             id,
             checksum: entry.checksum,

@@ -26,8 +26,8 @@ fn run_json(dir: &Path, arguments: &[&str]) -> Value {
 }
 
 fn send_request(node: &Node, verb: &str, target: &str) -> Value {
-    let answer = node.send_request(verb, &format!("/nacos/v3/admin/ai{target}"));
-    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = node.send_request(verb, &format!("/nacos/v3/admin/ai{target}"));
+    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
     assert_eq!(body["code"], 0, "{target}: {body}");
     body["data"].take()
 }

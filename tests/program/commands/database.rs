@@ -17,7 +17,7 @@ const NACOS_SQL_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture
 struct Database {
     process: Child,
     port: u16,
-    _folder: TempDir,
+    _dir: TempDir,
 }
 
 impl Drop for Database {

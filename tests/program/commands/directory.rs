@@ -75,7 +75,7 @@ fn missing_namespace_does_not_empty_directory() {
     create_namespace_with_config(dir, "prod");
     run(dir, &["namespace", "add", "bare"]);
     run(dir, &["config", "pull", "tree", "-n", "prod"]);
-    for (namespace, why) in [
+    for (namespace, reason) in [
         ("pord", "namespace pord not found"),
         ("bare", "bare has no configs"),
     ] {
@@ -83,7 +83,7 @@ fn missing_namespace_does_not_empty_directory() {
             dir,
             &["config", "pull", "tree", "-n", namespace, "--prune", "--yes"],
         );
-        assert!(reported.contains(why), "{reported}");
+        assert!(reported.contains(reason), "{reported}");
     }
     assert!(
         run_expecting_failure(dir, &["config", "pull", "new", "-n", "pord"])

@@ -46,7 +46,7 @@ fn manual_examples_run() {
         .map(|entry| entry.expect("an entry").path())
         .filter(|page| !COVERED_BY_SUITES.iter().any(|name| page.ends_with(name)))
         .chain(OTHER_PAGES.map(|page| root.join(page)))
-        .map(|page| (script(&fs::read_to_string(&page).expect("a page")), page))
+        .map(|page| (extract_script(&fs::read_to_string(&page).expect("a page")), page))
         .filter(|(script, _)| !script.is_empty())
         .collect();
     assert!(scripts.len() > 25, "only {} pages have examples", scripts.len());
@@ -64,7 +64,7 @@ fn manual_examples_run() {
 }
 
 /// Joins the `sh` blocks of a page, including those that are indented in a list.
-fn script(page: &str) -> String {
+fn extract_script(page: &str) -> String {
     let mut script = String::new();
     let mut indent = None;
     for line in page.lines() {

@@ -54,17 +54,17 @@ fn r_nacos_transfer_file_is_imported_completely() {
 
     let done = run_for_report(dir, &import);
     // This Data ID is rejected, because no Nacos client could request it.
-    let refused = "public/DEFAULT_GROUP/中文.yaml";
+    let rejected = "public/DEFAULT_GROUP/中文.yaml";
     assert_eq!(
         items_with_outcome(&done, "refused"),
-        [format!("config {refused}")],
+        [format!("config {rejected}")],
         "{done:#}"
     );
     assert_eq!(
         items_with_outcome(&planned, "created"),
         items_with_outcome(&done, "created")
     );
-    assert_eq!(done["differing"], serde_json::json!([refused]));
+    assert_eq!(done["differing"], serde_json::json!([rejected]));
     for item in [
         "namespace team-a",
         "config public/DEFAULT_GROUP/application.properties",
@@ -204,7 +204,7 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     let list = "metadata:\n- dataId: here\n  group: g\n- dataId: gone\n  group: g\n";
-    for (files, why) in [
+    for (files, reason) in [
         (
             [(".metadata.yml", list), ("g/here", "a")],
             "missing from the archive",
@@ -220,7 +220,7 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
         zip.finish().expect("a zip file");
         let done = try_run(dir, &["import", "zip", "some.zip"]);
         let printed = String::from_utf8_lossy(&done.stdout);
-        assert!(done.status.code() == Some(1) && printed.contains(why), "{done:?}");
+        assert!(done.status.code() == Some(1) && printed.contains(reason), "{done:?}");
     }
     assert_eq!(run(dir, &["config", "get", "here", "-g", "g"]), "a");
     node.stop();

@@ -242,15 +242,15 @@ fn second_administrator_requires_emergency_under_approval_rule() {
         .run("role add ROLE_ADMIN ann")
         .assert_exit(0, "as an emergency");
     assert!(emergencies().contains("ann"), "{}", emergencies());
-    let refused = server.node.send_request_with_token(
+    let rejected = server.node.send_request_with_token(
         &ann,
         "POST",
         "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=bob",
     );
     assert!(
-        refused.body.contains("is not permitted to create"),
+        rejected.body.contains("is not permitted to create"),
         "{}",
-        refused.body
+        rejected.body
     );
 }
 

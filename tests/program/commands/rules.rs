@@ -276,10 +276,10 @@ fn content_round_trips() {
         let path = dir.join(file);
         fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
         fs::write(path, content).expect("a file");
-        let mut answer = Value::Null;
+        let mut response = Value::Null;
         for line in *ins {
-            let line = line.replace("NUMBER", &answer["proposal"].to_string());
-            answer = serde_json::from_str(&run(dir, &split_words(&line))).unwrap_or_default();
+            let line = line.replace("NUMBER", &response["proposal"].to_string());
+            response = serde_json::from_str(&run(dir, &split_words(&line))).unwrap_or_default();
         }
         let arguments: Vec<_> = split_words(out)
             .iter()

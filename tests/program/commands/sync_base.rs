@@ -6,28 +6,28 @@ use support::wait::wait_until_blocking;
 
 /// A local cluster that has imported the configs `a` to `f` and one instance of each of `db` and `cache`.
 struct ImportedCluster {
-    here: TestServer,
-    there: TestServer,
+    target: TestServer,
+    source: TestServer,
     /// The address of the other registry, with its credentials.
     remote: String,
 }
 
 impl ImportedCluster {
     fn start() -> ImportedCluster {
-        let (here, there) = (TestServer::start(), TestServer::start());
+        let (target, source) = (TestServer::start(), TestServer::start());
         ["a", "b", "c", "d", "e", "f"]
             .iter()
-            .for_each(|name| put_config(&there, name, "old"));
-        there.run_ok("service register db 10.0.0.1:80");
-        there.run_ok("service register cache 10.0.0.1:80");
-        let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", there.url());
-        here.run_ok(&format!("import nacos {remote} --without-users"));
-        ImportedCluster { here, there, remote }
+            .for_each(|name| put_config(&source, name, "old"));
+        source.run_ok("service register db 10.0.0.1:80");
+        source.run_ok("service register cache 10.0.0.1:80");
+        let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", source.url());
+        target.run_ok(&format!("import nacos {remote} --without-users"));
+        ImportedCluster { target, source, remote }
     }
 
     /// Applies one change of each kind.
     fn diverge(&self) {
-        let (here, there) = (&self.here, &self.there);
+        let (here, there) = (&self.target, &self.source);
         put_config(here, "a", "here");
         put_config(there, "b", "there");
         here.run_ok("config rm c");
@@ -47,13 +47,13 @@ fn put_config(server: &TestServer, name: &str, content: &str) {
 }
 
 /// The contents of `a` to `f`, and the numbers of instances of `db` and `cache`.
-fn state(server: &TestServer) -> String {
+fn registry_state(server: &TestServer) -> String {
     let get = |target: String| server.node.send_request("GET", &format!("/nacos/v1{target}"));
     let configs = ["a", "b", "c", "d", "e", "f"]
         .map(|name| get(format!("/cs/configs?group=DEFAULT_GROUP&dataId={name}")));
-    let configs = configs.map(|answer| {
-        if answer.status == 200 {
-            answer.body
+    let configs = configs.map(|response| {
+        if response.status == 200 {
+            response.body
         } else {
             "-".to_owned()
         }
@@ -70,11 +70,11 @@ fn state(server: &TestServer) -> String {
 #[test]
 fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     let sides = ImportedCluster::start();
-    let ImportedCluster { here, there, remote } = &sides;
+    let ImportedCluster { target, source, remote } = &sides;
     sides.diverge();
     let (before, planned) = (
-        state(there),
-        here.run_ok(&format!("follow nacos {remote} --dry-run")),
+        registry_state(source),
+        target.run_ok(&format!("follow nacos {remote} --dry-run")),
     );
     let to_there = "\n~ config public/DEFAULT_GROUP/a\n- config public/DEFAULT_GROUP/c\n- instance 10.0.0.1:80:DEFAULT of public/DEFAULT_GROUP/db\n";
     assert!(
@@ -85,17 +85,17 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
         planned.contains("~ config public/DEFAULT_GROUP/e (conflict)"),
         "{planned}"
     );
-    assert_eq!(state(there), before);
-    there
+    assert_eq!(registry_state(source), before);
+    source
         .run("config get rnacos.follow")
         .assert_exit(1, "rnacos.follow not found");
-    assert!(here.run_ok(&format!("follow nacos {remote}")).contains(to_there));
-    for side in [here, there] {
+    assert!(target.run_ok(&format!("follow nacos {remote}")).contains(to_there));
+    for side in [target, source] {
         wait_until_blocking("both sides have all changes", || {
-            state(side) == "here there - - there old [0, 0]"
+            registry_state(side) == "here there - - there old [0, 0]"
         });
     }
-    let status = here.run_ok("follow status");
+    let status = target.run_ok("follow status");
     let conflicts: Vec<_> = status
         .lines()
         .filter(|line| line.starts_with("conflict"))
@@ -106,43 +106,43 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     );
 
     // The sync base (the last common state) outlives the sync task.
-    wait_until_blocking("following ends", || here.run("follow finish").code == 0);
-    wait_until_blocking("the task is gone", || here.run("follow status").code == 1);
-    put_config(there, "a", "newer");
-    here.run_ok(&format!(
+    wait_until_blocking("following ends", || target.run("follow finish").code == 0);
+    wait_until_blocking("the task is gone", || target.run("follow status").code == 1);
+    put_config(source, "a", "newer");
+    target.run_ok(&format!(
         "export nacos {remote} --policy overwrite --prune --without-users"
     ));
-    assert_eq!(state(there), "newer there - - there old [0, 0]");
+    assert_eq!(registry_state(source), "newer there - - there old [0, 0]");
 }
 
 #[test]
 fn export_and_import_keep_target_only_changes() {
     let sides = ImportedCluster::start();
-    let ImportedCluster { here, there, remote } = &sides;
+    let ImportedCluster { target, source, remote } = &sides;
     sides.diverge();
-    let exported = here.run_ok(&format!(
+    let exported = target.run_ok(&format!(
         "export nacos {remote} --policy overwrite --prune --without-users"
     ));
-    assert_eq!(state(there), "here there - - here old [0, 0]");
+    assert_eq!(registry_state(source), "here there - - here old [0, 0]");
     assert_eq!(exported.matches("conflict").count(), 1, "{exported}");
-    put_config(here, "a", "newer");
-    here.run_ok("config rm f");
-    here.run_ok(&format!(
+    put_config(target, "a", "newer");
+    target.run_ok("config rm f");
+    target.run_ok(&format!(
         "import nacos {remote} --policy overwrite --without-users"
     ));
-    assert_eq!(state(here), "newer there - old here - [0, 1]");
-    here.run_ok(&format!(
+    assert_eq!(registry_state(target), "newer there - old here - [0, 1]");
+    target.run_ok(&format!(
         "import nacos {remote} --policy overwrite --without-users --ignore-base"
     ));
-    assert_eq!(state(here), "here there - old here old [0, 1]");
+    assert_eq!(registry_state(target), "here there - old here old [0, 1]");
 }
 
 #[test]
 fn export_reports_item_created_on_both_sides_as_conflict() {
-    let ImportedCluster { here, there, remote } = &ImportedCluster::start();
-    put_config(here, "new", "here");
-    put_config(there, "new", "there");
-    let exported = here.run_ok(&format!(
+    let ImportedCluster { target, source, remote } = &ImportedCluster::start();
+    put_config(target, "new", "here");
+    put_config(source, "new", "there");
+    let exported = target.run_ok(&format!(
         "export nacos {remote} --policy overwrite --without-users"
     ));
     let conflicts: Vec<_> = exported
@@ -159,18 +159,18 @@ fn export_reports_item_created_on_both_sides_as_conflict() {
 fn sync_base_does_not_apply_to_another_registry() {
     let (sides, empty) = (ImportedCluster::start(), TestServer::start());
     let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());
-    let planned = sides.here.run_ok(&format!("follow nacos {remote} --dry-run"));
+    let planned = sides.target.run_ok(&format!("follow nacos {remote} --dry-run"));
     assert!(
         planned.starts_with("There is no sync base") && planned.contains("0 writes to this cluster"),
         "{planned}"
     );
     sides
-        .here
+        .target
         .run_ok(&format!("export nacos {remote} --without-users"));
-    assert_eq!(state(&empty), "old old old old old old [1, 1]");
+    assert_eq!(registry_state(&empty), "old old old old old old [1, 1]");
     // The sync base (the last common state) still applies to the same registry under another name.
-    sides.there.run_ok("config rm a");
-    let planned = sides.here.run_ok(&format!(
+    sides.source.run_ok("config rm a");
+    let planned = sides.target.run_ok(&format!(
         "follow nacos {} --dry-run",
         sides.remote.replace("127.0.0.1", "localhost")
     ));

@@ -17,12 +17,12 @@ fn cli_presents_client_certificate() {
     let dir = dir.path();
     let authority = CertificateAuthority::new("company");
     let trusted = authority.write(dir);
-    let made = |name: &str, by: Option<&CertificateAuthority>| {
+    let made = |name: &str, issuer: Option<&CertificateAuthority>| {
         let files = CertificateFiles::in_directory(dir, name);
         files.renew(
             name,
             CertificateSpec {
-                by,
+                issuer,
                 ..CertificateSpec::default()
             },
         );
@@ -65,7 +65,7 @@ fn cli_presents_client_certificate() {
     assert!(shown.contains("+number: "), "{shown}");
 
     made("other", None);
-    for (files, why) in [
+    for (files, reason) in [
         (
             &["--cert-file", "other.crt", "--key-file", "other.key"][..],
             "rejected the client certificate",
@@ -85,7 +85,7 @@ fn cli_presents_client_certificate() {
         (&["--cert-file", "nosuch.crt"], "nosuch.crt: "),
     ] {
         let reported = run_expecting_failure(dir, &with(files));
-        assert!(reported.contains(why), "{files:?}: {reported}");
+        assert!(reported.contains(reason), "{files:?}: {reported}");
     }
     node.stop();
 }

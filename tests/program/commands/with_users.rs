@@ -113,11 +113,11 @@ impl TestServer {
     /// Sends a request as the administrator, and returns the response body.
     #[track_caller]
     pub(super) fn send_admin_request(&self, method: &str, target: &str) -> String {
-        let answer = self
+        let response = self
             .node
             .send_request_with_token(&self.token, method, &format!("/nacos{target}"));
-        assert_eq!(answer.status, 200, "{target}: {}", answer.body);
-        answer.body
+        assert_eq!(response.status, 200, "{target}: {}", response.body);
+        response.body
     }
 
     /// Creates a user with one permission, and returns its token.
@@ -133,12 +133,12 @@ impl TestServer {
 }
 
 fn log_in(node: &Node, user: &str) -> Option<String> {
-    let answer = node.send_request(
+    let response = node.send_request(
         "POST",
         &format!("/nacos/v3/auth/user/login?username={user}&password={PASSWORD}"),
     );
-    let answer: Value = serde_json::from_str(&answer.body).ok()?;
-    let token = answer["accessToken"]
+    let response: Value = serde_json::from_str(&response.body).ok()?;
+    let token = response["accessToken"]
         .as_str()
         .filter(|token| *token != "AUTH_DISABLED");
     token.map(str::to_owned)

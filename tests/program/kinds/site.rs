@@ -16,8 +16,8 @@ use super::samples::{ExistenceCheck, SampleRequest, sample};
 pub(super) const FIRST_SAMPLE_VERSION: &str = "first";
 
 pub(super) struct SampleServer {
-    pub(super) door: TestServer,
-    pub(super) folder: Arc<TempDir>,
+    pub(super) server: TestServer,
+    pub(super) dir: Arc<TempDir>,
     pub(super) admin: String,
 }
 
@@ -44,24 +44,24 @@ impl SampleServer {
         SampleServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a folder")), &[]).await
     }
 
-    pub(super) async fn start_in_directory(folder: Arc<TempDir>, more: &[(&str, &str)]) -> SampleServer {
+    pub(super) async fn start_in_directory(dir: Arc<TempDir>, more: &[(&str, &str)]) -> SampleServer {
         let settings = [
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
             ("RNACOS_NAMING_KEEP_EMPTY_SERVICES", "true"),
         ];
-        let door = TestServer::start_in_directory(Arc::clone(&folder), &[&settings, more].concat()).await;
-        let admin = admin_token(&door).await;
-        SampleServer { door, folder, admin }
+        let server = TestServer::start_in_directory(Arc::clone(&dir), &[&settings, more].concat()).await;
+        let admin = admin_token(&server).await;
+        SampleServer { server, dir, admin }
     }
 
     pub(super) fn url(&self) -> String {
-        format!("http://{}", self.door.address())
+        format!("http://{}", self.server.address())
     }
 
     /// Creates a namespace with one object of each kind that a request can write.
     pub(super) async fn create_samples(&self, namespace: &str) {
-        create_user(&self.door, &self.admin, "base", "other:*:*", "r").await;
+        create_user(&self.server, &self.admin, "base", "other:*:*", "r").await;
         let config = format!("POST /v3/admin/cs/config?namespaceId={namespace}&groupName=g&dataId=base");
         self.add_namespace(namespace).await;
         for request in [
@@ -82,7 +82,7 @@ impl SampleServer {
             if let Some(write) = sample(kind).write {
                 self.send_sample_request(&self.admin, write, thing)
                     .await
-                    .unwrap_or_else(|why| panic!("{}: {why:?}", thing.name()));
+                    .unwrap_or_else(|reason| panic!("{}: {reason:?}", thing.name()));
             }
         }
     }
@@ -106,21 +106,21 @@ impl SampleServer {
         let request = format!(
             "{method} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\n{kind}content-length: {length}\r\n\r\n{body}"
         );
-        let answer = self.door.send_raw(request).await;
-        if answer.status == 200 {
-            Ok(answer.body)
+        let response = self.server.send_raw(request).await;
+        if response.status == 200 {
+            Ok(response.body)
         } else {
-            Err(answer.body)
+            Err(response.body)
         }
     }
 
     /// Returns the `data` field that an administrator gets from an API v3 route.
     pub(super) async fn get_data(&self, path: &str) -> Value {
-        let answer = self
+        let response = self
             .send_http(&self.admin, &format!("GET {path}"), "")
             .await
             .expect(path);
-        serde_json::from_str::<Value>(&answer).expect("JSON")["data"].take()
+        serde_json::from_str::<Value>(&response).expect("JSON")["data"].take()
     }
 
     /// Runs the program against this server. Other servers have the same administrator.

@@ -14,33 +14,33 @@ type BodyExtractor = fn(&str) -> Value;
 struct RecordedRequest {
     name: String,
     target: String,
-    keep: BodyExtractor,
+    extractor: BodyExtractor,
 }
 
 /// Returns the names of the requests whose responses differ, with both responses. Additional object fields are
 /// accepted.
 pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> Vec<String> {
-    let mut answers = Map::new();
+    let mut responses = Map::new();
     let mut token = String::new();
     if let Some(administrator) = stored.get("administrator") {
         token = permissions::login(node, &administrator[0]);
-        answers = permissions::collect_responses(node, &token, &administrator[1]);
-        answers.insert("administrator".into(), administrator.clone());
+        responses = permissions::collect_responses(node, &token, &administrator[1]);
+        responses.insert("administrator".into(), administrator.clone());
     }
-    answers.extend(levels::collect_responses(node, &token, stored));
-    for RecordedRequest { name, target, keep } in recorded_requests() {
-        let answer = node.send_request_with_token(&token, "GET", &target);
-        answers.insert(name, recorded_form(&answer, keep, "content-md5"));
+    responses.extend(levels::collect_responses(node, &token, stored));
+    for RecordedRequest { name, target, extractor } in recorded_requests() {
+        let response = node.send_request_with_token(&token, "GET", &target);
+        responses.insert(name, to_recorded_format(&response, extractor, "content-md5"));
     }
     assert!(
-        answers.keys().all(|name| stored.contains_key(name)),
+        responses.keys().all(|name| stored.contains_key(name)),
         "requests and recorded answers belong together"
     );
     let mut different = Vec::new();
     for (name, old) in stored {
-        let new = answers.get(name).unwrap_or(&Value::Null);
+        let new = responses.get(name).unwrap_or(&Value::Null);
         if !is_json_subset(old, new) {
-            let short = |answer: &Value| answer.to_string().chars().take(300).collect::<String>();
+            let short = |response: &Value| response.to_string().chars().take(300).collect::<String>();
             different.push(format!("{name}: {}, was {}", short(new), short(old)));
         }
     }
@@ -48,12 +48,12 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
 }
 
 /// Status, body and one header of a response, in the recorded format.
-fn recorded_form(answer: &ProcessResponse, keep: BodyExtractor, header: &str) -> Value {
-    let body = match answer.status {
-        200 => keep(&answer.body),
-        _ => answer.body.chars().take(100).collect::<String>().into(),
+fn to_recorded_format(response: &ProcessResponse, keep: BodyExtractor, header: &str) -> Value {
+    let body = match response.status {
+        200 => keep(&response.body),
+        _ => response.body.chars().take(100).collect::<String>().into(),
     };
-    json!([answer.status, body, answer.header(header)])
+    json!([response.status, body, response.header(header)])
 }
 
 fn is_json_subset(old: &Value, new: &Value) -> bool {
@@ -79,9 +79,9 @@ fn is_field_subset(name: &str, old: &Value, new: &Value) -> bool {
 
 fn recorded_requests() -> Vec<RecordedRequest> {
     let mut questions = Vec::new();
-    let mut ask = |name: String, target: String, keep: BodyExtractor| {
+    let mut ask = |name: String, target: String, extractor: BodyExtractor| {
         let target = format!("/nacos{target}");
-        questions.push(RecordedRequest { name, target, keep });
+        questions.push(RecordedRequest { name, target, extractor });
     };
     for namespace in ["", "team-a", "team-b"] {
         for number in 0..60 {

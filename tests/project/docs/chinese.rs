@@ -83,8 +83,8 @@ fn find_translation_problems((page, chinese): (&str, &str), (source, english): (
     static SOURCE_MARKER_REGEX: LazyLock<Regex> =
         LazyLock::new(|| compile_regex(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
     let mut wrong = Vec::new();
-    let mut untranslated = sections(english);
-    for section in sections(chinese) {
+    let mut untranslated = split_sections(english);
+    for section in split_sections(chinese) {
         let place = format!("{page}:{}", section.line);
         let mark = SOURCE_MARKER_REGEX
             .captures(&section.text)
@@ -114,7 +114,7 @@ fn find_translation_problems((page, chinese): (&str, &str), (source, english): (
                  3. Replace its mark with: {wanted}"
             ));
         }
-        let differences = differences(&original.text, &section.text.replace(mark, ""));
+        let differences = token_differences(&original.text, &section.text.replace(mark, ""));
         if !differences.is_empty() {
             wrong.push(format!(
                 "{place}: make these the same as at {origin}:{differences}"
@@ -133,7 +133,7 @@ fn find_translation_problems((page, chinese): (&str, &str), (source, english): (
 }
 
 /// Splits a page into sections. Text before the first heading is ignored.
-fn sections(page: &str) -> Vec<Section> {
+fn split_sections(page: &str) -> Vec<Section> {
     let mut names = anchors(&page.split("```").step_by(2).collect::<String>()).into_iter();
     let mut sections: Vec<Section> = Vec::new();
     let mut is_code = false;
@@ -160,7 +160,7 @@ fn source_marker(source: &str, section: &Section) -> String {
 }
 
 /// Returns one line for each token (code, setting or number) that occurs a different number of times in the two texts.
-fn differences(english: &str, chinese: &str) -> String {
+fn token_differences(english: &str, chinese: &str) -> String {
     let mut counts: BTreeMap<String, [usize; 2]> = BTreeMap::new();
     for (side, text) in [english, chinese].into_iter().enumerate() {
         for fact in preserved_tokens(text) {
@@ -212,7 +212,7 @@ fn compile_regex(text: &str) -> Regex {
 fn each_kind_of_difference_is_detected() {
     let english =
         "# Start\nWait 30 s for\n`rnacos health`, or set RNACOS_A.\n```sh\n# First\nrun 1  # once\n```\n";
-    let mark = source_marker("en.md", &sections(english)[0]);
+    let mark = source_marker("en.md", &split_sections(english)[0]);
     let chinese = format!(
         "# 启动\n{mark}\n用 `rnacos health` 等 30 秒，或设置 RNACOS_A。\n```sh\n# 首先\nrun 1  # 一次\n```\n"
     );

@@ -15,7 +15,7 @@ const WORDS_MAX: usize = 1_500;
 const MEDIAN_WORDS_LIMIT: usize = 700;
 
 /// Builds the site's table of contents from the headings and list items of the indexes.
-fn summary() -> String {
+fn build_table_of_contents() -> String {
     let item = Regex::new(r"^- \[([^\]]+)\]\(([\w/-]+\.md)\)").expect("a pattern");
     let mut lines = vec![
         "<!-- Generated from the indexes: REWRITE=1 cargo test --workspace --test project docs -->"
@@ -41,17 +41,17 @@ fn summary() -> String {
 #[test]
 fn site_summary_matches_indexes() {
     if std::env::var_os("REWRITE").is_some() {
-        write(SUMMARY, &summary());
+        write(SUMMARY, &build_table_of_contents());
     }
     assert!(
-        read(SUMMARY) == summary(),
+        read(SUMMARY) == build_table_of_contents(),
         "{SUMMARY} is not up to date: REWRITE=1 cargo test --workspace --test project docs"
     );
 }
 
 #[test]
 fn every_page_is_in_its_index_once() {
-    let summary = summary();
+    let summary = build_table_of_contents();
     for page in pages().into_keys().filter(|page| page != Path::new(SUMMARY)) {
         if let Ok(page) = page.strip_prefix("docs") {
             let count = summary.matches(&format!("]({})", page.display())).count();

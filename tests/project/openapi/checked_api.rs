@@ -54,12 +54,12 @@ impl CheckedApi {
 
     /// Calls an operation, which must succeed, and returns its `data`. `params` is `a=1&b=2`, without percent-encoding.
     pub(super) async fn call(&mut self, id: &str, params: &str) -> Value {
-        self.call_with(id, params, Value::Null).await
+        self.call_with_body(id, params, Value::Null).await
     }
 
     /// Like [`CheckedApi::call`], with a JSON body.
-    pub(super) async fn call_with(&mut self, id: &str, params: &str, body: Value) -> Value {
-        let (own, params) = (find(id), pairs(params));
+    pub(super) async fn call_with_body(&mut self, id: &str, params: &str, body: Value) -> Value {
+        let (own, params) = (find_operation(id), parse_params(params));
         self.check_request(own, &params, &body);
         self.probe_parameters(own, &params, &body).await;
         let response = wait_until(id, async || {
@@ -84,10 +84,10 @@ impl CheckedApi {
     }
 
     /// Calls an operation, which must fail with this status.
-    pub(super) async fn fail(&self, id: &str, params: &str, status: u16) {
-        let response = self.send(find(id), &pairs(params), &Value::Null).await;
+    pub(super) async fn call_expecting_error(&self, id: &str, params: &str, status: u16) {
+        let response = self.send(find_operation(id), &parse_params(params), &Value::Null).await;
         assert_eq!(response.status, status, "{id}: {response:?}");
-        self.check_response(find(id), &response);
+        self.check_response(find_operation(id), &response);
     }
 
     /// Asserts that each operation has returned data, and that its handler reads exactly the described parameters.
@@ -117,7 +117,7 @@ impl CheckedApi {
     }
 
     fn operation(&self, own: &Operation) -> &Value {
-        &self.document["paths"][path_template(own.path).0][own.verb.as_str().to_ascii_lowercase()]
+        &self.document["paths"][path_template(own.path).0][own.method.as_str().to_ascii_lowercase()]
     }
 
     fn parameter_schema(&self, own: &Operation, name: &str) -> &Value {
@@ -138,7 +138,7 @@ impl CheckedApi {
             let parsed = || serde_json::from_str(text).expect("JSON");
             match schema.get("contentSchema") {
                 Some(content) => self.validate(own, content, &parsed()),
-                None if is_parsed(schema) => self.validate(own, schema, &parsed()),
+                None if is_integer_or_boolean(schema) => self.validate(own, schema, &parsed()),
                 None => self.validate(own, schema, &json!(text)),
             }
         }
@@ -168,7 +168,7 @@ impl CheckedApi {
             if !self.probed.insert((own.id, it.name)) {
                 continue;
             }
-            let mistyped = is_parsed(self.parameter_schema(own, it.name))
+            let mistyped = is_integer_or_boolean(self.parameter_schema(own, it.name))
                 .then(|| [&others[..], &[(it.name, "x")]].concat());
             for invalid in mistyped.into_iter().chain(is_required.then_some(others)) {
                 let response = self.send(own, &invalid, body).await;
@@ -188,14 +188,14 @@ impl CheckedApi {
             _ if content[MULTIPART].is_object() => (
                 String::new(),
                 "multipart/form-data; boundary=part",
-                multipart(params),
+                encode_multipart(params),
             ),
             Value::Null => (form, FORM, String::new()),
             body => (form, "application/json", body.to_string()),
         };
         let request = format!(
             "{} /nacos{}?{query} HTTP/1.1\r\nhost: x\r\n{}content-type: {media}\r\ncontent-length: {}\r\n\r\n{body}",
-            own.verb.as_str(),
+            own.method.as_str(),
             own.path.replace("{key}", &self.path_variable),
             self.headers,
             body.len()
@@ -301,27 +301,27 @@ impl Validator {
     }
 }
 
-fn find(id: &str) -> &'static Operation {
+fn find_operation(id: &str) -> &'static Operation {
     table::operations()
         .find(|own| own.id == id)
         .unwrap_or_else(|| panic!("no operation {id}"))
 }
 
-fn pairs(params: &str) -> Vec<(&str, &str)> {
+fn parse_params(params: &str) -> Vec<(&str, &str)> {
     params
         .split('&')
         .filter_map(|pair| pair.split_once('='))
         .collect()
 }
 
-fn multipart(params: &[(&str, &str)]) -> String {
+fn encode_multipart(params: &[(&str, &str)]) -> String {
     let part = |(name, value): &(&str, &str)| {
         format!("--part\r\ncontent-disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
     };
     params.iter().map(part).collect::<String>() + "--part--\r\n"
 }
 
-fn is_parsed(schema: &Value) -> bool {
+fn is_integer_or_boolean(schema: &Value) -> bool {
     schema["type"] == "integer" || schema["type"] == "boolean"
 }
 

@@ -9,23 +9,23 @@ use super::schemas::Schemas;
 pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 pub(super) const MULTIPART: &str = "multipart/form-data";
 
-pub(super) fn operation(route: &Route, own: &Operation, schemas: &Schemas) -> Value {
+pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas) -> Value {
     let mut operation = json!({
         "operationId": own.id,
         "tags": [tag(own.path)],
         "description": format!("{} Access class: {:?}.", own.description.concat().trim(), route.access),
         "parameters": [],
-        "responses": responses(own, schemas),
+        "responses": render_responses(own, schemas),
     });
     let listed: Vec<_> = parameters(own)
         .filter(|it| it.presence != Presence::Hidden)
         .collect();
     // Parameters can be passwords, which do not belong in a URL.
-    let has_form = matches!(own.verb, Verb::Post | Verb::Put) && own.body.is_empty() && !listed.is_empty();
+    let has_form = matches!(own.method, Verb::Post | Verb::Put) && own.body.is_empty() && !listed.is_empty();
     if has_form {
         let has_upload = listed.iter().any(|it| it.presence == Presence::Upload);
         let media = if has_upload { MULTIPART } else { FORM };
-        operation["requestBody"] = json!({"required": true, "content": {media: form(&listed, schemas)}});
+        operation["requestBody"] = json!({"required": true, "content": {media: render_form(&listed, schemas)}});
     } else {
         let in_query = |it: &&Parameter| {
             json!({
@@ -33,13 +33,13 @@ pub(super) fn operation(route: &Route, own: &Operation, schemas: &Schemas) -> Va
                 "in": "query",
                 "required": it.presence == Presence::Required,
                 "description": it.description,
-                "schema": schemas.of_request(it.schema),
+                "schema": schemas.request_schema(it.schema),
             })
         };
         operation["parameters"] = listed.iter().map(in_query).collect();
     }
     if let [body] = own.body {
-        let content = json!({"application/json": {"schema": schemas.of_request(*body)}});
+        let content = json!({"application/json": {"schema": schemas.request_schema(*body)}});
         operation["requestBody"] = json!({"required": true, "content": content});
     }
     operation
@@ -58,12 +58,12 @@ fn tag(path: &str) -> &str {
     }
 }
 
-fn form(listed: &[&Parameter], schemas: &Schemas) -> Value {
+fn render_form(listed: &[&Parameter], schemas: &Schemas) -> Value {
     let mut properties = Map::new();
     for it in listed {
         let mut schema = match it.presence {
             Presence::Upload => json!({"type": "string", "format": "binary"}),
-            _ => schemas.of_request(it.schema),
+            _ => schemas.request_schema(it.schema),
         };
         schema["description"] = it.description.into();
         properties.insert(it.name.to_owned(), schema);
@@ -73,12 +73,12 @@ fn form(listed: &[&Parameter], schemas: &Schemas) -> Value {
     json!({"schema": {"type": "object", "properties": properties, "required": required}})
 }
 
-fn responses(own: &Operation, schemas: &Schemas) -> Value {
+fn render_responses(own: &Operation, schemas: &Schemas) -> Value {
     let with = |description: &str, media: &str, schema: Value| json!({"description": description, "content": {media: {"schema": schema}}});
     let text = || json!({"type": "string"});
     let mut responses = match own.response {
         Response::Json(schema) => {
-            json!({"200": with("Success.", "application/json", schemas.of_response(schema))})
+            json!({"200": with("Success.", "application/json", schemas.response_schema(schema))})
         }
         Response::Media(media) if media.starts_with("text/") => {
             json!({"200": with("Success.", media, text())})
@@ -90,7 +90,7 @@ fn responses(own: &Operation, schemas: &Schemas) -> Value {
         // OpenAPI 3.1 cannot describe a sequence of JSON values.
         Response::JsonLines(schema) => json!({"200": {
             "description": "One JSON object on each line (application/x-ndjson), as in `x-itemSchema`.",
-            "x-itemSchema": schemas.of_response(schema),
+            "x-itemSchema": schemas.response_schema(schema),
         }}),
         Response::Redirect => json!({"302": {"description": "A redirect to the console."}}),
     };

@@ -40,19 +40,19 @@ async fn responses_and_parameters_match_document() {
     let admin = admin_token(&server).await;
     accounts::create_user(&server, &admin, "ann", "public:*:*", "rw").await;
     let mut api = CheckedApi::new(server.address());
-    api.fail("listUsers", "", 403).await;
+    api.call_expecting_error("listUsers", "", 403).await;
     log_in(&mut api, "nacos").await;
 
-    let client = application(&server).await;
-    configs(&mut api, &server, &admin).await;
-    proposals(&mut api).await;
-    services(&mut api, &server).await;
-    operation(&mut api, &remote).await;
-    imports(&mut api, &remote).await;
-    sync(&mut api, &remote).await;
-    external_accounts(&mut api, &server, &provider).await;
-    access(&mut api).await;
-    membership(&mut api).await;
+    let client = connect_application(&server).await;
+    check_config_routes(&mut api, &server, &admin).await;
+    check_proposal_routes(&mut api).await;
+    check_service_routes(&mut api, &server).await;
+    check_ops_routes(&mut api, &remote).await;
+    check_import_routes(&mut api, &remote).await;
+    check_sync_routes(&mut api, &remote).await;
+    check_external_account_routes(&mut api, &server, &provider).await;
+    check_access_routes(&mut api).await;
+    check_membership_routes(&mut api).await;
     api.assert_complete();
 
     drop(client);
@@ -68,7 +68,7 @@ async fn log_in(api: &mut CheckedApi, user: &str) {
 }
 
 /// Connects a client that listens to a config, and both provides and calls a service.
-async fn application(server: &TestServer) -> Client {
+async fn connect_application(server: &TestServer) -> Client {
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let register = InstanceRequest {
         group_name: "g".into(),
@@ -106,7 +106,7 @@ async fn application(server: &TestServer) -> Client {
     client
 }
 
-async fn configs(api: &mut CheckedApi, server: &TestServer, admin: &str) {
+async fn check_config_routes(api: &mut CheckedApi, server: &TestServer, admin: &str) {
     for (path, form) in [
         (
             "/nacos/v3/admin/core/namespace",
@@ -123,19 +123,19 @@ async fn configs(api: &mut CheckedApi, server: &TestServer, admin: &str) {
     let change = |namespace, data_id, content| json!({"namespaceId": namespace, "groupName": "g", "dataId": data_id, "content": content});
     let changes =
         json!({"changes": [change("", "a", "x: 1"), change("prod", "a", "x: 2")], "reason": "first"});
-    api.call_with("createAdminRelease", "dryRun=true", changes.clone())
+    api.call_with_body("createAdminRelease", "dryRun=true", changes.clone())
         .await;
-    api.call_with("createRelease", "", changes).await;
+    api.call_with_body("createRelease", "", changes).await;
     let released = api
-        .call_with("createRelease", "", json!({"changes": [change("", "b", "x")]}))
+        .call_with_body("createRelease", "", json!({"changes": [change("", "b", "x")]}))
         .await;
-    api.call_with(
+    api.call_with_body(
         "createRelease",
         "",
         json!({"undo": {"releases": [released["release"]]}}),
     )
     .await;
-    api.call_with(
+    api.call_with_body(
         "createRelease",
         "",
         json!({"undo": {"reason": "no such release"}}),
@@ -178,18 +178,18 @@ async fn configs(api: &mut CheckedApi, server: &TestServer, admin: &str) {
     api.call("countNamespaceItems", "").await;
 }
 
-async fn proposals(api: &mut CheckedApi) {
+async fn check_proposal_routes(api: &mut CheckedApi) {
     let rules = r#"rules=[{"dataId":"a","approvals":1}]"#;
     api.call("getApprovalRules", rules).await;
     api.call("setApprovalRules", rules).await;
     api.call("listNamespaceSettings", "").await;
     let relaxed = json!({"rules": {"namespaceId": "public", "rules": []}, "reason": "relax"});
-    api.call_with("saveProposal", "dryRun=true", relaxed.clone())
+    api.call_with_body("saveProposal", "dryRun=true", relaxed.clone())
         .await;
-    api.call_with("saveProposal", "", relaxed).await;
+    api.call_with_body("saveProposal", "", relaxed).await;
     let changes = json!([{"groupName": "g", "dataId": "a", "content": "x: 3", "desc": "new"}]);
     let saved = api
-        .call_with("saveProposal", "", json!({"changes": changes, "reason": "three"}))
+        .call_with_body("saveProposal", "", json!({"changes": changes, "reason": "three"}))
         .await;
     let id = format!("id={}", saved["id"]);
     api.call("getProposalContents", &id).await;
@@ -208,7 +208,7 @@ async fn proposals(api: &mut CheckedApi) {
     api.call("listProposals", "").await;
 
     log_in(api, "ann").await;
-    api.fail("searchAuditLog", "", 403).await;
+    api.call_expecting_error("searchAuditLog", "", 403).await;
     api.call("getApprovalRules", "").await;
     let proposal = format!(
         "{id}&revision={}",
@@ -226,7 +226,7 @@ async fn proposals(api: &mut CheckedApi) {
     api.call("exportActivity", "").await;
 }
 
-async fn services(api: &mut CheckedApi, server: &TestServer) {
+async fn check_service_routes(api: &mut CheckedApi, server: &TestServer) {
     let over_http = "serviceName=cart&ip=10.0.0.7&port=80&metadata=zone=a";
     assert_eq!(server.post("/nacos/v1/ns/instance", over_http).await.status, 200);
     api.call("searchInstances", "address=10.&exact=false").await;
@@ -252,7 +252,7 @@ async fn services(api: &mut CheckedApi, server: &TestServer) {
     api.call("dropRetainedInstances", "").await;
 }
 
-async fn operation(api: &mut CheckedApi, remote: &TestServer) {
+async fn check_ops_routes(api: &mut CheckedApi, remote: &TestServer) {
     for id in [
         "checkHealth",
         "scrapeMetrics",
@@ -296,14 +296,14 @@ async fn operation(api: &mut CheckedApi, remote: &TestServer) {
     api.call("updateWebhook", &format!("{hook}&name=build")).await;
     api.call("testWebhook", &hook).await;
     let changes = json!({"changes": [{"groupName": "g", "dataId": "c", "content": "x"}]});
-    api.call_with("createRelease", "", changes).await;
+    api.call_with_body("createRelease", "", changes).await;
     api.call_until_data("listWebhookDeliveries", &hook).await;
     api.call("listWebhooks", "").await;
     api.call("resumeWebhook", &format!("{hook}&skip=true")).await;
     api.call("deleteWebhook", &hook).await;
 }
 
-async fn imports(api: &mut CheckedApi, remote: &TestServer) {
+async fn check_import_routes(api: &mut CheckedApi, remote: &TestServer) {
     let published = remote
         .post("/nacos/v1/cs/configs", "group=g&dataId=remote&content=x")
         .await;
@@ -312,7 +312,7 @@ async fn imports(api: &mut CheckedApi, remote: &TestServer) {
         {"item": "namespace", "id": "test", "name": "test"},
         {"item": "config", "namespace": "test", "group": "g", "name": "a", "content": "x"},
     ]);
-    api.call_with("importItems", "policy=SKIP&dryRun=false", items)
+    api.call_with_body("importItems", "policy=SKIP&dryRun=false", items)
         .await;
     api.call("getImportJob", "").await;
     let source = format!(
@@ -327,12 +327,12 @@ async fn imports(api: &mut CheckedApi, remote: &TestServer) {
     api.call("cancelImportJob", "").await;
 }
 
-async fn sync(api: &mut CheckedApi, remote: &TestServer) {
+async fn check_sync_routes(api: &mut CheckedApi, remote: &TestServer) {
     let md5 = "9dd4e461268c8034f5c8564e155c67a6";
     let entry = json!({
         "kind": "config", "namespace": "", "group": "g", "name": "old", "md5s": [md5, md5], "registry": "0000000000000001",
     });
-    api.call_with("updateSyncBase", "", json!([entry])).await;
+    api.call_with_body("updateSyncBase", "", json!([entry])).await;
     api.call("getSyncBase", "").await;
     api.call(
         "mergeSyncBases",
@@ -342,7 +342,7 @@ async fn sync(api: &mut CheckedApi, remote: &TestServer) {
     api.call("getSite", "").await;
     api.call("getSync", "").await;
 
-    let _remaining = application(remote).await;
+    let _remaining = connect_application(remote).await;
     let task = format!(
         "url=http://{}&namespaces=prod&takeOver=false&readOnly=false",
         remote.address()
@@ -359,7 +359,7 @@ async fn sync(api: &mut CheckedApi, remote: &TestServer) {
 }
 
 /// Logs in with an external account whose name collides with a local user.
-async fn external_accounts(api: &mut CheckedApi, server: &TestServer, provider: &MockProvider) {
+async fn check_external_account_routes(api: &mut CheckedApi, server: &TestServer, provider: &MockProvider) {
     provider.set_claims(json!({"sub": "1", "preferred_username": "ann"}));
     let redirect = server.get("/v3/auth/oidc/login?here=1").await;
     let cookie = redirect
@@ -379,7 +379,7 @@ async fn external_accounts(api: &mut CheckedApi, server: &TestServer, provider: 
         .await;
 }
 
-async fn access(api: &mut CheckedApi) {
+async fn check_access_routes(api: &mut CheckedApi) {
     api.call("getSession", "active=true").await;
     api.call("endSession", "").await;
     api.call("listUsers", "pageNo=1&pageSize=10").await;
@@ -397,11 +397,11 @@ async fn access(api: &mut CheckedApi) {
     api.call("listObservedRequests", "").await;
     api.call("setAuthRequirement", "required=true&force=true").await;
     api.call("getAuthRequirement", "").await;
-    api.fail("login", "username=nacos&password=wrong", 403).await;
+    api.call_expecting_error("login", "username=nacos&password=wrong", 403).await;
 }
 
 /// Uses a cluster with DNS and authentication disabled, whose responses have different fields.
-async fn membership(api: &mut CheckedApi) {
+async fn check_membership_routes(api: &mut CheckedApi) {
     let cluster = Cluster::start_with_voters(2, small_log_tuning()).await;
     (api.server, api.headers) = (cluster.http_addresses()[0], String::new());
     api.call("getServiceDnsName", "serviceName=shop").await;

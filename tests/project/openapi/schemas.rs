@@ -16,12 +16,12 @@ const COMPONENTS: &str = "#/components/schemas/";
 /// default is optional in a request but always present in a response.
 pub(super) struct Schemas {
     components: BTreeMap<String, Value>,
-    requests: Direction,
-    responses: Direction,
+    requests: SchemaSet,
+    responses: SchemaSet,
 }
 
 /// The schemas of either all request types or all response types.
-struct Direction {
+struct SchemaSet {
     /// Generator that holds the definitions of all types in this set.
     generator: SchemaGenerator,
     /// OpenAPI component name for each of the generator's definitions.
@@ -34,13 +34,13 @@ impl Schemas {
             Response::Json(schema) | Response::JsonLines(schema) => Some(schema),
             Response::Media(_) | Response::Redirect => None,
         });
-        let responses = Direction::new(SchemaSettings::draft2020_12().for_serialize(), responses);
+        let responses = SchemaSet::new(SchemaSettings::draft2020_12().for_serialize(), responses);
         let requests = table::operations().flat_map(|own| {
             parameters(own)
                 .map(|it| it.schema)
                 .chain(own.body.iter().copied())
         });
-        let mut requests = Direction::new(SchemaSettings::draft2020_12().for_deserialize(), requests);
+        let mut requests = SchemaSet::new(SchemaSettings::draft2020_12().for_deserialize(), requests);
         let mut components: BTreeMap<_, _> = responses.components().collect();
         components.insert(
             "ErrorResponse".to_owned(),
@@ -74,17 +74,17 @@ impl Schemas {
             .filter(move |(name, _)| text.contains(&format!("{COMPONENTS}{name}\"")))
     }
 
-    pub(super) fn of_request(&self, schema: SchemaFn) -> Value {
+    pub(super) fn request_schema(&self, schema: SchemaFn) -> Value {
         self.requests.schema(schema)
     }
 
-    pub(super) fn of_response(&self, schema: SchemaFn) -> Value {
+    pub(super) fn response_schema(&self, schema: SchemaFn) -> Value {
         self.responses.schema(schema)
     }
 }
 
-impl Direction {
-    fn new(settings: SchemaSettings, roots: impl Iterator<Item = SchemaFn>) -> Direction {
+impl SchemaSet {
+    fn new(settings: SchemaSettings, roots: impl Iterator<Item = SchemaFn>) -> SchemaSet {
         let mut generator = settings.into_generator();
         for root in roots {
             root(&mut generator);
@@ -101,17 +101,17 @@ impl Direction {
             );
             names.insert(definition.clone(), name);
         }
-        Direction { generator, names }
+        SchemaSet { generator, names }
     }
 
     fn components(&self) -> impl Iterator<Item = (String, Value)> {
         let definitions = self.generator.definitions().iter();
         definitions
-            .map(|(definition, schema)| (self.names[definition].clone(), self.simplified(schema.clone())))
+            .map(|(definition, schema)| (self.names[definition].clone(), self.simplify(schema.clone())))
     }
 
     fn schema(&self, schema: SchemaFn) -> Value {
-        let mut schema = self.simplified(schema(&mut self.generator.clone()).into());
+        let mut schema = self.simplify(schema(&mut self.generator.clone()).into());
         // Drop the descriptions of the response envelope, which would be repeated in every operation.
         if schema["properties"].get("code").is_some() {
             visit(&mut schema, &mut |part| drop(part.remove("description")));
@@ -119,7 +119,7 @@ impl Direction {
         schema
     }
 
-    fn simplified(&self, mut schema: Value) -> Value {
+    fn simplify(&self, mut schema: Value) -> Value {
         visit(&mut schema, &mut |part| {
             self.inline_tagged_variant(part);
             merge_flattened(part);

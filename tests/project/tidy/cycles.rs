@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{allowed_dependencies, is_test, production_lines, rust_files};
+use super::{allowed_dependencies, is_test_file, production_lines, rust_files};
 
 /// Maximum number of files in an import cycle. Such files can only be understood together.
 const HTTP_CYCLE_MAX: usize = 4;
@@ -67,7 +67,7 @@ fn service_submodules_depend_only_on_lower_layers() {
 /// with `crate::`, `super::`, `self::` or the name of a child module and resolves to the other file or an item in it.
 /// `mod` lines, visibilities (`pub(in …)`), comments and tests are ignored.
 fn build_import_graph(dir: &str) -> Imports {
-    let files = rust_files(dir).into_iter().filter(|file| !is_test(file));
+    let files = rust_files(dir).into_iter().filter(|file| !is_test_file(file));
     let code: SourceByModule = files
         .map(|file| {
             let lines = production_lines(&file).into_iter().map(|(_, line)| line);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{is_test, read, rust_files};
+use super::{is_test_file, read, rust_files};
 
 /// Maximum number of fields of a struct with behaviour.
 const FIELDS_MAX: usize = 12;
@@ -70,7 +70,7 @@ fn find_blocks(keyword: &str) -> Vec<Block> {
     let mut found = Vec::new();
     for file in rust_files("src/service")
         .into_iter()
-        .filter(|file| !is_test(file))
+        .filter(|file| !is_test_file(file))
     {
         let text = read(&file);
         let mut lines = text.lines();

@@ -27,13 +27,13 @@ async fn configured_password_protects_admin_routes_from_first_request() {
     let mut open = Vec::new();
     for route in ROUTES.iter().filter(|route| is_administration(route)) {
         let (verb, path) = (
-            route.verb.as_str(),
+            route.method.as_str(),
             route.path.replace("{key}", "dev%23%23g%40%40s"),
         );
         let request = format!("{verb} /nacos{path}?{about} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-        let answer = server.send_raw(request).await;
-        if answer.status != 503 || !answer.body.contains("users are not loaded yet") {
-            open.push(format!("{verb} {path}: {} {}", answer.status, answer.body));
+        let response = server.send_raw(request).await;
+        if response.status != 503 || !response.body.contains("users are not loaded yet") {
+            open.push(format!("{verb} {path}: {} {}", response.status, response.body));
         }
     }
     assert!(open.is_empty(), "{open:#?}");

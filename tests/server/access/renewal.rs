@@ -25,16 +25,16 @@ async fn send_console_request(server: &TestServer, request: &str, cookie: &str, 
 }
 
 /// The cookie that a response sets, as `name=token`.
-fn cookie(answer: &HttpResponse) -> Option<String> {
-    let cookie = answer.header("set-cookie")?;
+fn response_cookie(response: &HttpResponse) -> Option<String> {
+    let cookie = response.header("set-cookie")?;
     cookie.split(';').next().map(str::to_owned)
 }
 
 /// Logs in, and returns a cookie for this session that expires in a minute.
 async fn expiring_session_cookie(server: &TestServer) -> String {
-    let answer =
+    let response =
         send_console_request(server, "POST /nacos/v3/auth/user/login", "", &login_form("nacos")).await;
-    let new = cookie(&answer).expect("a cookie");
+    let new = response_cookie(&response).expect("a cookie");
     let (name, token) = new.split_once('=').expect("a name");
     let keys = TokenKeys::parse(TOKEN_SIGNING_SECRET).expect("a secret");
     let now_s = std::time::UNIX_EPOCH.elapsed().expect("a date").as_secs();
@@ -60,20 +60,20 @@ async fn console_session_is_renewed_while_in_use() {
     );
     let old = expiring_session_cookie(&server).await;
     assert_eq!(
-        cookie(&send_console_request(&server, &open, &old, "").await),
+        response_cookie(&send_console_request(&server, &open, &old, "").await),
         None,
         "nobody uses it"
     );
-    let answer = send_console_request(&server, &used, &old, "").await;
-    let new = cookie(&answer).expect("a new cookie");
-    assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
-    let answer = send_console_request(&server, &used, &new, "").await;
-    assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
-    assert_eq!(cookie(&answer), None, "it is new");
+    let response = send_console_request(&server, &used, &old, "").await;
+    let new = response_cookie(&response).expect("a new cookie");
+    assert!(response.body.contains(r#""user":"nacos""#), "{response:?}");
+    let response = send_console_request(&server, &used, &new, "").await;
+    assert!(response.body.contains(r#""user":"nacos""#), "{response:?}");
+    assert_eq!(response_cookie(&response), None, "it is new");
 
     send_console_request(&server, &format!("DELETE {SESSION_PATH}"), &new, "").await;
     assert_eq!(
-        cookie(&send_console_request(&server, &used, &old, "").await),
+        response_cookie(&send_console_request(&server, &used, &old, "").await),
         None,
         "logged out"
     );
@@ -85,9 +85,9 @@ async fn console_session_is_renewed_while_in_use() {
     let change = "username=nacos&newPassword=battery%20staple&keepTokens=true";
     let request = format!("PUT /nacos/v3/auth/user?{change}&accessToken={admin}");
     assert_eq!(send_console_request(&server, &request, "", "").await.status, 200);
-    let answer = send_console_request(&server, &used, &old, "").await;
-    assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
-    assert_eq!(cookie(&answer), None, "the password is another one");
+    let response = send_console_request(&server, &used, &old, "").await;
+    assert!(response.body.contains(r#""user":"nacos""#), "{response:?}");
+    assert_eq!(response_cookie(&response), None, "the password is another one");
     server.close().await;
 }
 
@@ -96,18 +96,18 @@ async fn console_session_is_renewed_while_in_use() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_password_change_requires_old_password() {
     let server = server_with_auth().await;
-    let answer = send_console_request(
+    let response = send_console_request(
         &server,
         "POST /nacos/v3/auth/user/login",
         "",
         &login_form("nacos"),
     )
     .await;
-    let session = cookie(&answer).expect("a cookie");
+    let session = response_cookie(&response).expect("a cookie");
     let change = async |old: &str| {
         let form = format!("username=nacos&newPassword=battery%20staple&keepTokens=true{old}");
-        let answer = send_console_request(&server, "PUT /nacos/v3/auth/user", &session, &form).await;
-        (answer.status, answer.body)
+        let response = send_console_request(&server, "PUT /nacos/v3/auth/user", &session, &form).await;
+        (response.status, response.body)
     };
     let (status, body) = change("").await;
     assert!(status == 400 && body.contains("oldPassword"), "{body}");
@@ -120,8 +120,8 @@ async fn console_password_change_requires_old_password() {
     assert_eq!(change(&right).await.0, 200);
 
     let user = "username=nacos&password=battery%20staple";
-    let answer = server.post("/nacos/v1/auth/login", user).await;
-    let body: serde_json::Value = serde_json::from_str(&answer.body).expect("a welcome");
+    let response = server.post("/nacos/v1/auth/login", user).await;
+    let body: serde_json::Value = serde_json::from_str(&response.body).expect("a welcome");
     let token = body["accessToken"].as_str().expect("a token");
     let back =
         format!("PUT /nacos/v3/auth/user?username=nacos&newPassword=correct%20horse&accessToken={token}");
@@ -151,9 +151,9 @@ async fn ended_session_is_not_renewed_by_any_node() {
     let second = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
     let used = format!("GET {SESSION_PATH}?active=true");
     let is_renewed = async |server: &TestServer, session: &str| {
-        let answer = send_console_request(server, &used, session, "").await;
-        assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
-        cookie(&answer).is_some()
+        let response = send_console_request(server, &used, session, "").await;
+        assert!(response.body.contains(r#""user":"nacos""#), "{response:?}");
+        response_cookie(&response).is_some()
     };
     admin_token(&first).await;
     admin_token(&second).await;
@@ -180,11 +180,11 @@ async fn session_reports_user_permissions() {
     let admin = token(&server, "nacos").await;
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let session = async |name: &str| {
-        let answer =
+        let response =
             send_console_request(&server, "POST /nacos/v3/auth/user/login", "", &login_form(name)).await;
-        let cookie = cookie(&answer).expect("a cookie");
-        let answer = send_console_request(&server, &format!("GET {SESSION_PATH}"), &cookie, "").await;
-        let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let cookie = response_cookie(&response).expect("a cookie");
+        let response = send_console_request(&server, &format!("GET {SESSION_PATH}"), &cookie, "").await;
+        let body: Value = serde_json::from_str(&response.body).expect("JSON");
         body["data"].clone()
     };
     let reader = session("reader").await;

@@ -61,7 +61,7 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
     let no_number = |input| case(input, 500, "\"code\":30000");
     let mut rows = vec![
         RouteCases {
-            verb: "GET",
+            method: "GET",
             path: "/v3/console/rnacos/audit",
             reads: true,
             cases: vec![
@@ -71,7 +71,7 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
             ],
         },
         RouteCases {
-            verb: "GET",
+            method: "GET",
             path: "/v3/console/rnacos/audit/export",
             reads: true,
             cases: vec![no_number("toMs=1.5")],
@@ -146,24 +146,24 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
         ("GET", "/v3/console/rnacos/access/required", Vec::new()),
         ("GET", "/v3/console/rnacos/access/tokens", Vec::new()),
     ];
-    rows.extend(additions.into_iter().map(|(verb, path, cases)| RouteCases {
-        verb,
+    rows.extend(additions.into_iter().map(|(method, path, cases)| RouteCases {
+        method,
         path,
         reads: false,
         cases,
     }));
-    for (verb, path, names) in ROUTES {
+    for (method, path, names) in ROUTES {
         let mut cases = Vec::new();
         for name in *names {
             let others = names.iter().filter(|other| *other != name);
             let input: Vec<_> = others.map(|other| format!("{other}=x")).collect();
             cases.push(missing_param_case(path, &input.join("&"), name, "String"));
         }
-        if *verb == "POST" && names.contains(&"action") {
+        if *method == "POST" && names.contains(&"action") {
             cases.push(case("role=x&resource=*:*:*&action=x", 400, "expected r, w or rw"));
             cases.push(case("role=x&resource=*:*:*&action=r", 400, "role x not found!"));
         }
-        if *verb == "POST" && names == &["username", "password"] && !path.ends_with("login") {
+        if *method == "POST" && names == &["username", "password"] && !path.ends_with("login") {
             cases.push(case(
                 "username=new&password=short",
                 400,
@@ -176,7 +176,7 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
             ));
         }
         rows.push(RouteCases {
-            verb,
+            method,
             path,
             reads: true,
             cases,
@@ -184,7 +184,7 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
     }
     for path in LIST_ROUTES {
         rows.push(RouteCases {
-            verb: "GET",
+            method: "GET",
             path,
             reads: true,
             cases: vec![
@@ -195,7 +195,7 @@ pub(crate) fn access_route_cases() -> Vec<RouteCases> {
     }
     for path in ["/v1/auth/admin", "/v1/auth/users/admin", "/v3/auth/user/admin"] {
         rows.push(RouteCases {
-            verb: "POST",
+            method: "POST",
             path,
             reads: true,
             cases: vec![

@@ -11,7 +11,7 @@ fn missing_param_case(input: &str, name: &str) -> Case {
 
 pub(crate) fn ai_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
-    let mut row = |verb, path: &'static str, mut cases: Vec<Case>| {
+    let mut row = |method, path: &'static str, mut cases: Vec<Case>| {
         for case in &mut cases {
             // A URL cannot contain raw quotes.
             case.input = case.input.replace('"', "%22").replace(' ', "%20");
@@ -20,31 +20,31 @@ pub(crate) fn ai_route_cases() -> Vec<RouteCases> {
         let twin = path.replace("/v3/admin/ai/", "/v3/console/ai/");
         if twin != path {
             rows.push(RouteCases {
-                verb,
+                method,
                 path: twin.leak(),
                 reads: false,
                 cases: cases.clone(),
             });
         }
         rows.push(RouteCases {
-            verb,
+            method,
             path,
             reads: false,
             cases,
         });
     };
-    for (verb, path, cases) in mcp_routes()
+    for (method, path, cases) in mcp_routes()
         .into_iter()
         .chain(agent_routes())
         .chain(registry_routes())
     {
-        row(verb, path, cases);
+        row(method, path, cases);
     }
-    for (verb, path, cases) in mcp_version_routes().into_iter().chain(endpoint_routes()) {
-        row(verb, path, cases);
+    for (method, path, cases) in mcp_version_routes().into_iter().chain(endpoint_routes()) {
+        row(method, path, cases);
     }
-    for (verb, path, cases) in prompt_routes().into_iter().chain(skill_routes()) {
-        row(verb, path, cases);
+    for (method, path, cases) in prompt_routes().into_iter().chain(skill_routes()) {
+        row(method, path, cases);
     }
     rows
 }

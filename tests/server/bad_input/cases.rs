@@ -17,7 +17,7 @@ pub(crate) struct Case {
 #[derive(Clone)]
 pub(crate) struct RouteCases {
     /// HTTP method.
-    pub(crate) verb: &'static str,
+    pub(crate) method: &'static str,
     /// Path below the context path.
     pub(crate) path: &'static str,
     /// True if the route reads parameters, and therefore rejects malformed ones. Other routes ignore them.
@@ -490,8 +490,8 @@ fn v2_namespace_cases(verb: &str) -> Vec<Case> {
 
 /// The invalid requests of all routes.
 pub(crate) fn all_route_cases() -> Vec<RouteCases> {
-    let row = |verb, path, cases: Vec<Case>| RouteCases {
-        verb,
+    let row = |method, path, cases: Vec<Case>| RouteCases {
+        method,
         path,
         reads: true,
         cases,
@@ -593,9 +593,9 @@ pub(crate) fn all_route_cases() -> Vec<RouteCases> {
         rows.push(row("POST", path, cases));
     }
     rows.extend(super::access::access_route_cases());
-    for verb in ["GET", "POST", "PUT", "DELETE"] {
-        rows.push(row(verb, "/v1/console/namespaces", v1_namespace_cases(verb)));
-        rows.push(row(verb, "/v2/console/namespace", v2_namespace_cases(verb)));
+    for method in ["GET", "POST", "PUT", "DELETE"] {
+        rows.push(row(method, "/v1/console/namespaces", v1_namespace_cases(method)));
+        rows.push(row(method, "/v2/console/namespace", v2_namespace_cases(method)));
     }
     rows.extend(super::naming::naming_route_cases());
     rows.extend(super::v3::v3_route_cases());
@@ -634,7 +634,7 @@ pub(crate) fn all_route_cases() -> Vec<RouteCases> {
         "/rnacos/metrics",
     ];
     rows.extend(without_parameters.map(|path| RouteCases {
-        verb: "GET",
+        method: "GET",
         path,
         reads: false,
         cases: Vec::new(),

@@ -17,9 +17,9 @@ fn missing_param_case(name: &str) -> Case {
 
 pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
-    let mut row = |verb, path, cases| {
+    let mut row = |method, path, cases| {
         rows.push(RouteCases {
-            verb,
+            method,
             path,
             reads: false,
             cases,
@@ -217,12 +217,12 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         "/v3/admin/cs/config/listener/clients",
         invalid_config_name_cases(""),
     );
-    let rights = vec![
+    let permissions = vec![
         missing_param_case("configs"),
         case("configs=x", 400, "configs must be a JSON array"),
         case("configs=[]&namespaceId=t@t", 400, "illegal characters"),
     ];
-    row("POST", "/v3/admin/cs/config/rights", rights);
+    row("POST", "/v3/admin/cs/config/rights", permissions);
     row(
         "GET",
         "/v3/console/rnacos/configs/listeners",
@@ -402,7 +402,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         ];
         row("POST", path, publish);
     }
-    for (verb, path) in [
+    for (method, path) in [
         ("GET", "/v3/console/rnacos/members"),
         ("GET", "/v3/console/rnacos/clients"),
         ("GET", "/v3/console/rnacos/clients/busiest"),
@@ -414,7 +414,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         ("GET", "/v3/admin/core/plugin/list"),
         ("GET", "/v3/console/rnacos/backups"),
     ] {
-        row(verb, path, Vec::new());
+        row(method, path, Vec::new());
     }
     for path in ["/assets/{key}", "/rnacos/assets/{key}"] {
         row(

@@ -335,18 +335,18 @@ fn switch_cases() -> Vec<Case> {
     ]
 }
 
-fn row(verb: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> RouteCases {
+fn route_cases(method: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> RouteCases {
     RouteCases {
-        verb,
+        method,
         path,
         reads: true,
         cases: cases.into_iter().flatten().collect(),
     }
 }
 
-fn row_without_parameters(path: &'static str) -> RouteCases {
+fn route_without_parameters(path: &'static str) -> RouteCases {
     RouteCases {
-        verb: "GET",
+        method: "GET",
         path,
         reads: false,
         cases: Vec::new(),
@@ -377,7 +377,7 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
         "service not found, namespace: public",
     )];
     let mut rows = vec![
-        row(
+        route_cases(
             "POST",
             instance,
             vec![
@@ -386,12 +386,12 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 instance_cases(""),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             instance,
             vec![required_service_name_cases(place), instance_address_cases("")],
         ),
-        row(
+        route_cases(
             "PUT",
             instance,
             vec![
@@ -401,7 +401,7 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 not_there,
             ],
         ),
-        row(
+        route_cases(
             "PATCH",
             instance,
             vec![
@@ -410,23 +410,23 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 instance_patch_cases(),
             ],
         ),
-        row(
+        route_cases(
             "GET",
             instance,
             vec![required_service_name_cases(place), instance_address_cases("")],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/instance/list",
             vec![required_service_name_cases(""), instance_list_cases()],
         ),
-        row(
+        route_cases(
             "PUT",
             "/v1/ns/instance/beat",
             vec![required_service_name_cases(place), heartbeat_cases()],
         ),
-        row("GET", "/v1/ns/instance/statuses", vec![statuses]),
-        row(
+        route_cases("GET", "/v1/ns/instance/statuses", vec![statuses]),
+        route_cases(
             "PUT",
             batch,
             vec![
@@ -434,7 +434,7 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 batch_metadata_cases(),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             batch,
             vec![
@@ -442,10 +442,10 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 batch_metadata_cases(),
             ],
         ),
-        row("PUT", "/v1/ns/cluster", vec![cluster_cases()]),
+        route_cases("PUT", "/v1/ns/cluster", vec![cluster_cases()]),
     ];
     for path in ["/v1/ns/health", "/v1/ns/health/instance"] {
-        rows.push(row(
+        rows.push(route_cases(
             "PUT",
             path,
             vec![
@@ -540,7 +540,7 @@ fn service_route_cases() -> Vec<RouteCases> {
         format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
     )];
     vec![
-        row(
+        route_cases(
             "POST",
             service,
             vec![
@@ -550,7 +550,7 @@ fn service_route_cases() -> Vec<RouteCases> {
                 float,
             ],
         ),
-        row(
+        route_cases(
             "PUT",
             service,
             vec![
@@ -559,33 +559,33 @@ fn service_route_cases() -> Vec<RouteCases> {
                 update,
             ],
         ),
-        row("DELETE", service, vec![missing_service_param_cases(""), delete]),
-        row("GET", service, vec![missing_service_param_cases(""), detail]),
-        row("GET", "/v1/ns/service/list", vec![list]),
-        row("GET", "/v1/ns/service/names", vec![names]),
-        row(
+        route_cases("DELETE", service, vec![missing_service_param_cases(""), delete]),
+        route_cases("GET", service, vec![missing_service_param_cases(""), detail]),
+        route_cases("GET", "/v1/ns/service/list", vec![list]),
+        route_cases("GET", "/v1/ns/service/names", vec![names]),
+        route_cases(
             "GET",
             "/v1/ns/service/subscribers",
             vec![required_service_name_cases(""), subscriber_cases()],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/catalog/service",
             vec![missing_service_param_cases(""), never],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/catalog/instances",
             vec![pagination_cases(catalog), not_found],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/catalog/services",
             vec![pagination_cases(""), found],
         ),
-        row_without_parameters("/v1/ns/service/selector/types"),
-        row_without_parameters("/v1/ns/health/checkers"),
-        row_without_parameters("/v1/ns/health/server"),
+        route_without_parameters("/v1/ns/service/selector/types"),
+        route_without_parameters("/v1/ns/health/checkers"),
+        route_without_parameters("/v1/ns/health/server"),
     ]
 }
 
@@ -608,20 +608,20 @@ fn operator_route_cases() -> Vec<RouteCases> {
     };
     let broken = || vec![case("onlyStatus=%4", 400, "two hexadecimal digits")];
     vec![
-        row("GET", "/v1/ns/operator/metrics", vec![broken()]),
-        row("GET", "/v1/ns/ops/metrics", vec![broken()]),
-        row("PUT", "/v1/ns/operator/switches", vec![switch_cases()]),
-        row("PUT", "/v1/ns/ops/switches", vec![switch_cases()]),
-        row("GET", "/v1/ns/operator/push/state", vec![broken()]),
-        row("GET", "/v1/ns/ops/push/state", vec![broken()]),
-        row("GET", "/v1/ns/operator/distro/client", vec![client()]),
-        row("GET", "/v1/ns/ops/distro/client", vec![client()]),
-        row("PUT", "/v1/ns/operator/log", vec![log()]),
-        row("PUT", "/v1/ns/ops/log", vec![log()]),
-        row("GET", "/v1/ns/operator/servers", vec![broken()]),
-        row("GET", "/v1/ns/ops/servers", vec![broken()]),
-        row_without_parameters("/v1/ns/operator/switches"),
-        row_without_parameters("/v1/ns/ops/switches"),
+        route_cases("GET", "/v1/ns/operator/metrics", vec![broken()]),
+        route_cases("GET", "/v1/ns/ops/metrics", vec![broken()]),
+        route_cases("PUT", "/v1/ns/operator/switches", vec![switch_cases()]),
+        route_cases("PUT", "/v1/ns/ops/switches", vec![switch_cases()]),
+        route_cases("GET", "/v1/ns/operator/push/state", vec![broken()]),
+        route_cases("GET", "/v1/ns/ops/push/state", vec![broken()]),
+        route_cases("GET", "/v1/ns/operator/distro/client", vec![client()]),
+        route_cases("GET", "/v1/ns/ops/distro/client", vec![client()]),
+        route_cases("PUT", "/v1/ns/operator/log", vec![log()]),
+        route_cases("PUT", "/v1/ns/ops/log", vec![log()]),
+        route_cases("GET", "/v1/ns/operator/servers", vec![broken()]),
+        route_cases("GET", "/v1/ns/ops/servers", vec![broken()]),
+        route_without_parameters("/v1/ns/operator/switches"),
+        route_without_parameters("/v1/ns/ops/switches"),
     ]
 }
 
@@ -649,13 +649,13 @@ fn client_route_cases() -> Vec<RouteCases> {
         case("ip=a", 400, "Required request parameter 'port'"),
     ];
     vec![
-        row("GET", "/v2/ns/client", vec![of_one()]),
-        row("GET", "/v2/ns/client/publish/list", vec![of_one()]),
-        row("GET", "/v2/ns/client/subscribe/list", vec![of_one()]),
-        row("GET", "/v2/ns/client/service/publisher/list", vec![of_service()]),
-        row("GET", "/v2/ns/client/service/subscriber/list", vec![of_service()]),
-        row("GET", "/v2/ns/client/distro", vec![place]),
-        row_without_parameters("/v2/ns/client/list"),
+        route_cases("GET", "/v2/ns/client", vec![of_one()]),
+        route_cases("GET", "/v2/ns/client/publish/list", vec![of_one()]),
+        route_cases("GET", "/v2/ns/client/subscribe/list", vec![of_one()]),
+        route_cases("GET", "/v2/ns/client/service/publisher/list", vec![of_service()]),
+        route_cases("GET", "/v2/ns/client/service/subscriber/list", vec![of_service()]),
+        route_cases("GET", "/v2/ns/client/distro", vec![place]),
+        route_without_parameters("/v2/ns/client/list"),
     ]
 }
 
@@ -704,7 +704,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
     )];
     let ungrouped = vec![case("", 400, "it should be format as")];
     vec![
-        row(
+        route_cases(
             "POST",
             instance,
             vec![
@@ -714,7 +714,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 weight(),
             ],
         ),
-        row(
+        route_cases(
             "PUT",
             instance,
             vec![
@@ -724,12 +724,12 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 weight(),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             instance,
             vec![no_service(place), invalid_service_name_cases(place), port()],
         ),
-        row(
+        route_cases(
             "PATCH",
             instance,
             vec![
@@ -739,8 +739,8 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 weight(),
             ],
         ),
-        row("GET", "/v2/ns/instance/statuses/{key}", vec![ungrouped]),
-        row(
+        route_cases("GET", "/v2/ns/instance/statuses/{key}", vec![ungrouped]),
+        route_cases(
             "GET",
             instance,
             vec![
@@ -750,27 +750,27 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 absent,
             ],
         ),
-        row(
+        route_cases(
             "GET",
             "/v2/ns/instance/list",
             vec![no_service(""), invalid_service_name_cases("")],
         ),
-        row(
+        route_cases(
             "PUT",
             "/v2/ns/instance/beat",
             vec![no_service(place), invalid_service_name_cases(place)],
         ),
-        row(
+        route_cases(
             "PUT",
             "/v2/ns/instance/metadata/batch",
             vec![no_service("metadata=a=b"), batch()],
         ),
-        row(
+        route_cases(
             "DELETE",
             "/v2/ns/instance/metadata/batch",
             vec![no_service("metadata=a=b"), batch()],
         ),
-        row(
+        route_cases(
             "POST",
             service,
             vec![
@@ -780,7 +780,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 threshold(),
             ],
         ),
-        row(
+        route_cases(
             "PUT",
             service,
             vec![
@@ -790,7 +790,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 threshold(),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             service,
             vec![
@@ -800,28 +800,28 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 not_empty,
             ],
         ),
-        row(
+        route_cases(
             "GET",
             service,
             vec![no_service(""), invalid_service_name_cases(""), unknown(400)],
         ),
-        row("GET", "/v2/ns/service/list", vec![page]),
-        row(
+        route_cases("GET", "/v2/ns/service/list", vec![page]),
+        route_cases(
             "GET",
             "/v2/ns/catalog/instances",
             vec![no_service("pageNo=1&pageSize=1"), paged],
         ),
-        row("PUT", "/v2/ns/health", vec![no_service(place), healthy()]),
-        row(
+        route_cases("PUT", "/v2/ns/health", vec![no_service(place), healthy()]),
+        route_cases(
             "PUT",
             "/v2/ns/health/instance",
             vec![no_service(place), healthy()],
         ),
-        row("GET", "/v2/ns/operator/metrics", vec![broken()]),
-        row("GET", "/v2/ns/ops/metrics", vec![broken()]),
-        row("PUT", "/v2/ns/operator/switches", vec![entry()]),
-        row("PUT", "/v2/ns/ops/switches", vec![entry()]),
-        row_without_parameters("/v2/ns/operator/switches"),
-        row_without_parameters("/v2/ns/ops/switches"),
+        route_cases("GET", "/v2/ns/operator/metrics", vec![broken()]),
+        route_cases("GET", "/v2/ns/ops/metrics", vec![broken()]),
+        route_cases("PUT", "/v2/ns/operator/switches", vec![entry()]),
+        route_cases("PUT", "/v2/ns/ops/switches", vec![entry()]),
+        route_without_parameters("/v2/ns/operator/switches"),
+        route_without_parameters("/v2/ns/ops/switches"),
     ]
 }

@@ -3,9 +3,9 @@
 
 use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
-fn row(verb: &'static str, path: &'static str, cases: Vec<Case>) -> RouteCases {
+fn route_cases(method: &'static str, path: &'static str, cases: Vec<Case>) -> RouteCases {
     RouteCases {
-        verb,
+        method,
         path,
         reads: true,
         cases,
@@ -129,7 +129,7 @@ fn config_route_cases() -> Vec<RouteCases> {
     let right = "dataId=kept&groupName=g";
     let mut rows = Vec::new();
     for path in ["/v3/admin/cs/config/batch", "/v3/console/cs/config/batch"] {
-        rows.push(row("POST", path, batch_change_cases()));
+        rows.push(route_cases("POST", path, batch_change_cases()));
     }
     let routes: [[&'static str; 12]; 2] = [
         [
@@ -161,7 +161,7 @@ fn config_route_cases() -> Vec<RouteCases> {
             "/v3/console/cs/config/clone",
         ],
     ];
-    rows.push(row(
+    rows.push(route_cases(
         "GET",
         "/v3/admin/cs/config/names",
         vec![
@@ -199,16 +199,16 @@ fn config_route_cases() -> Vec<RouteCases> {
             "namespaceId"
         };
         rows.extend([
-            row("GET", config, invalid_config_name_cases("")),
-            row("POST", config, publish_cases()),
-            row("DELETE", config, invalid_config_name_cases("")),
-            row("GET", beta, invalid_config_name_cases("")),
-            row("DELETE", beta, invalid_config_name_cases("")),
-            row("GET", listener, invalid_config_name_cases("")),
-            row("GET", list, search()),
-            row("DELETE", batch, id_list_cases()),
-            row("GET", address, vec![missing_param_case("", "ip", "String")]),
-            row(
+            route_cases("GET", config, invalid_config_name_cases("")),
+            route_cases("POST", config, publish_cases()),
+            route_cases("DELETE", config, invalid_config_name_cases("")),
+            route_cases("GET", beta, invalid_config_name_cases("")),
+            route_cases("DELETE", beta, invalid_config_name_cases("")),
+            route_cases("GET", listener, invalid_config_name_cases("")),
+            route_cases("GET", list, search()),
+            route_cases("DELETE", batch, id_list_cases()),
+            route_cases("GET", address, vec![missing_param_case("", "ip", "String")]),
+            route_cases(
                 "GET",
                 row_of,
                 extend_cases(
@@ -220,12 +220,12 @@ fn config_route_cases() -> Vec<RouteCases> {
                     ],
                 ),
             ),
-            row(
+            route_cases(
                 "GET",
                 rows_of,
                 extend_cases(invalid_config_name_cases(""), pagination_cases(right)),
             ),
-            row(
+            route_cases(
                 "GET",
                 previous,
                 extend_cases(
@@ -233,12 +233,12 @@ fn config_route_cases() -> Vec<RouteCases> {
                     [missing_param_case(right, "id", "Long")],
                 ),
             ),
-            row(
+            route_cases(
                 "GET",
                 of_namespace,
                 vec![missing_param_case("", "namespaceId", "String")],
             ),
-            row(
+            route_cases(
                 "GET",
                 export,
                 vec![
@@ -246,7 +246,7 @@ fn config_route_cases() -> Vec<RouteCases> {
                     case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
                 ],
             ),
-            row(
+            route_cases(
                 "POST",
                 clone,
                 vec![
@@ -261,13 +261,13 @@ fn config_route_cases() -> Vec<RouteCases> {
         missing_param_case("", "ids", "String"),
         unparsable_value_case("ids=x", "java.util.List"),
     ];
-    rows.push(row("POST", "/v3/console/cs/config/export2", export));
+    rows.push(route_cases("POST", "/v3/console/cs/config/export2", export));
     let search = extend_cases(
         pagination_cases(""),
         [case("search=x", 400, "invalid search : x")],
     );
-    rows.push(row("GET", "/v3/console/cs/config/searchDetail", search));
-    rows.push(row(
+    rows.push(route_cases("GET", "/v3/console/cs/config/searchDetail", search));
+    rows.push(route_cases(
         "GET",
         "/v3/client/cs/config",
         vec![
@@ -289,7 +289,7 @@ fn config_route_cases() -> Vec<RouteCases> {
     for path in ["/v3/admin/cs/config/import", "/v3/console/cs/config/import"] {
         rows.push(RouteCases {
             reads: false,
-            ..row(
+            ..route_cases(
                 "POST",
                 path,
                 vec![
@@ -320,12 +320,12 @@ fn v2_config_route_cases() -> Vec<RouteCases> {
         ]
     };
     vec![
-        row(
+        route_cases(
             "GET",
             "/v2/cs/config",
             extend_cases(missing(""), [case("dataId=gone&group=g", 404, "\"code\":20004")]),
         ),
-        row(
+        route_cases(
             "POST",
             "/v2/cs/config",
             vec![
@@ -339,8 +339,8 @@ fn v2_config_route_cases() -> Vec<RouteCases> {
                 ),
             ],
         ),
-        row("DELETE", "/v2/cs/config", missing("")),
-        row(
+        route_cases("DELETE", "/v2/cs/config", missing("")),
+        route_cases(
             "GET",
             "/v2/cs/config/searchDetail",
             vec![
@@ -353,12 +353,12 @@ fn v2_config_route_cases() -> Vec<RouteCases> {
                 ),
             ],
         ),
-        row(
+        route_cases(
             "GET",
             "/v2/cs/history",
             extend_cases(missing("nid=1"), [missing_param_case(right, "nid", "Long")]),
         ),
-        row(
+        route_cases(
             "GET",
             "/v2/cs/history/list",
             extend_cases(
@@ -369,12 +369,12 @@ fn v2_config_route_cases() -> Vec<RouteCases> {
                 )],
             ),
         ),
-        row(
+        route_cases(
             "GET",
             "/v2/cs/history/previous",
             extend_cases(missing("id=1"), [missing_param_case(right, "id", "Long")]),
         ),
-        row(
+        route_cases(
             "GET",
             "/v2/cs/history/configs",
             vec![missing_param_case("", "namespaceId", "String")],
@@ -406,15 +406,15 @@ fn namespace_route_cases() -> Vec<RouteCases> {
             "\"code\":22000"
         };
         rows.extend([
-            row(
+            route_cases(
                 "GET",
                 path,
                 vec![id(), case("namespaceId=gone", 404, "\"code\":22001")],
             ),
-            row("DELETE", path, vec![id()]),
-            row("GET", exists, vec![missing_param_case("", new, "String")]),
-            row("PUT", path, vec![id(), case("namespaceId=kept", 400, name)]),
-            row(
+            route_cases("DELETE", path, vec![id()]),
+            route_cases("GET", exists, vec![missing_param_case("", new, "String")]),
+            route_cases("PUT", path, vec![id(), case("namespaceId=kept", 400, name)]),
+            route_cases(
                 "POST",
                 path,
                 vec![
@@ -471,38 +471,38 @@ fn naming_route_cases() -> Vec<RouteCases> {
     let checked =
         "clusterName=c&checkPort=80&useInstancePort4Check=true&healthChecker=%7B%22type%22:%22NONE%22%7D";
     let mut rows = vec![
-        row(
+        route_cases(
             "POST",
             "/v3/client/ns/instance",
             extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row(
+        route_cases(
             "DELETE",
             "/v3/client/ns/instance",
             invalid_instance_name_cases(""),
         ),
-        row(
+        route_cases(
             "GET",
             "/v3/client/ns/instance/list",
             invalid_service_name_cases(""),
         ),
-        row(
+        route_cases(
             "POST",
             "/v3/admin/ns/instance",
             extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row("DELETE", "/v3/admin/ns/instance", invalid_instance_name_cases("")),
-        row(
+        route_cases("DELETE", "/v3/admin/ns/instance", invalid_instance_name_cases("")),
+        route_cases(
             "PUT",
             "/v3/admin/ns/instance",
             extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row(
+        route_cases(
             "PUT",
             "/v3/console/ns/instance",
             extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row(
+        route_cases(
             "DELETE",
             "/v3/console/ns/instance",
             extend_cases(
@@ -517,13 +517,13 @@ fn naming_route_cases() -> Vec<RouteCases> {
                 ],
             ),
         ),
-        row(
+        route_cases(
             "PUT",
             "/v3/admin/ns/instance/partial",
             extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row("GET", "/v3/admin/ns/instance", invalid_instance_name_cases("")),
-        row(
+        route_cases("GET", "/v3/admin/ns/instance", invalid_instance_name_cases("")),
+        route_cases(
             "PUT",
             "/v3/admin/ns/health/instance",
             extend_cases(
@@ -535,7 +535,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
                 )],
             ),
         ),
-        row(
+        route_cases(
             "PUT",
             "/v3/admin/ns/ops/switches",
             vec![
@@ -549,7 +549,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
             invalid_service_name_cases("metadata=a=b"),
             [missing_field_case("serviceName=kept", "metadata", "String")],
         );
-        rows.push(row(verb, "/v3/admin/ns/instance/metadata/batch", cases));
+        rows.push(route_cases(verb, "/v3/admin/ns/instance/metadata/batch", cases));
     }
     for (service, list, subscribers, instances, cluster) in [
         (
@@ -568,7 +568,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
         ),
     ] {
         rows.extend([
-            row(
+            route_cases(
                 "POST",
                 service,
                 extend_cases(
@@ -583,7 +583,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
                     ],
                 ),
             ),
-            row(
+            route_cases(
                 "PUT",
                 service,
                 extend_cases(
@@ -591,7 +591,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
                     [case("serviceName=gone", 400, "\"code\":21008")],
                 ),
             ),
-            row(
+            route_cases(
                 "DELETE",
                 service,
                 extend_cases(
@@ -599,9 +599,9 @@ fn naming_route_cases() -> Vec<RouteCases> {
                     [case("serviceName=gone", 400, "\"code\":21008")],
                 ),
             ),
-            row("GET", service, invalid_service_name_cases("")),
-            row("GET", list, pagination_cases("")),
-            row(
+            route_cases("GET", service, invalid_service_name_cases("")),
+            route_cases("GET", list, pagination_cases("")),
+            route_cases(
                 "GET",
                 subscribers,
                 extend_cases(
@@ -609,7 +609,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
                     pagination_cases("serviceName=kept"),
                 ),
             ),
-            row(
+            route_cases(
                 "GET",
                 instances,
                 extend_cases(
@@ -617,7 +617,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
                     [case("serviceName=gone", 404, "\"code\":30000")],
                 ),
             ),
-            row(
+            route_cases(
                 "PUT",
                 cluster,
                 extend_cases(
@@ -640,7 +640,7 @@ fn naming_route_cases() -> Vec<RouteCases> {
         "/v3/admin/ns/client/publish/list",
         "/v3/admin/ns/client/subscribe/list",
     ] {
-        rows.push(row(
+        rows.push(route_cases(
             "GET",
             path,
             vec![
@@ -653,9 +653,9 @@ fn naming_route_cases() -> Vec<RouteCases> {
         "/v3/admin/ns/client/service/publisher/list",
         "/v3/admin/ns/client/service/subscriber/list",
     ] {
-        rows.push(row("GET", path, invalid_service_name_cases("")));
+        rows.push(route_cases("GET", path, invalid_service_name_cases("")));
     }
-    rows.push(row(
+    rows.push(route_cases(
         "GET",
         "/v3/admin/ns/client/distro",
         vec![missing_param_case("port=1", "ip", "String")],
@@ -665,22 +665,22 @@ fn naming_route_cases() -> Vec<RouteCases> {
 
 fn cluster_route_cases() -> Vec<RouteCases> {
     let mut rows = vec![
-        row(
+        route_cases(
             "GET",
             "/v2/core/cluster/node/list",
             vec![case("state=x", 400, "\"code\":23000")],
         ),
-        row(
+        route_cases(
             "GET",
             "/v3/admin/core/cluster/node/list",
             vec![case("state=x", 400, "\"code\":23000")],
         ),
-        row(
+        route_cases(
             "GET",
             "/v3/console/core/cluster/nodes",
             vec![case("state=x", 400, "\"code\":23000")],
         ),
-        row(
+        route_cases(
             "POST",
             "/v1/core/cluster/switch/lookup",
             vec![
@@ -690,7 +690,7 @@ fn cluster_route_cases() -> Vec<RouteCases> {
         ),
     ];
     for path in ["/v2/core/cluster/lookup", "/v3/admin/core/cluster/lookup"] {
-        rows.push(row(
+        rows.push(route_cases(
             "PUT",
             path,
             vec![
@@ -700,10 +700,10 @@ fn cluster_route_cases() -> Vec<RouteCases> {
         ));
     }
     for path in ["/v2/core/cluster/node/list", "/v3/admin/core/cluster/node/list"] {
-        rows.push(row("PUT", path, vec![case("", 400, "stored in the Raft log")]));
+        rows.push(route_cases("PUT", path, vec![case("", 400, "stored in the Raft log")]));
     }
     for path in ["/v1/core/ops/log", "/v1/cs/ops/log"] {
-        rows.push(row(
+        rows.push(route_cases(
             "PUT",
             path,
             vec![
@@ -713,7 +713,7 @@ fn cluster_route_cases() -> Vec<RouteCases> {
             ],
         ));
     }
-    rows.push(row(
+    rows.push(route_cases(
         "PUT",
         "/v3/admin/core/ops/log",
         vec![
@@ -723,7 +723,7 @@ fn cluster_route_cases() -> Vec<RouteCases> {
         ],
     ));
     for path in ["/v2/core/ops/log", "/v3/admin/cs/ops/log", "/v3/admin/ns/ops/log"] {
-        rows.push(row(
+        rows.push(route_cases(
             "PUT",
             path,
             vec![
@@ -734,13 +734,13 @@ fn cluster_route_cases() -> Vec<RouteCases> {
         ));
     }
     for path in ["/v1/core/ops/raft", "/v2/core/ops/raft"] {
-        rows.push(row(
+        rows.push(route_cases(
             "POST",
             path,
             vec![case("", 400, "the request body is not a valid command")],
         ));
     }
-    rows.push(row(
+    rows.push(route_cases(
         "POST",
         "/v3/admin/core/ops/raft",
         vec![
@@ -750,7 +750,7 @@ fn cluster_route_cases() -> Vec<RouteCases> {
         ],
     ));
     rows.extend([
-        row(
+        route_cases(
             "GET",
             "/v1/cs/capacity",
             vec![
@@ -758,7 +758,7 @@ fn cluster_route_cases() -> Vec<RouteCases> {
                 case("tenant=", 400, "tenant cannot be an empty string"),
             ],
         ),
-        row(
+        route_cases(
             "POST",
             "/v1/cs/capacity",
             vec![
@@ -768,12 +768,12 @@ fn cluster_route_cases() -> Vec<RouteCases> {
                 case("group=a%20b&quota=1", 400, ILLEGAL_CHARACTERS_MESSAGE),
             ],
         ),
-        row(
+        route_cases(
             "GET",
             "/v3/admin/cs/capacity",
             vec![case("", 400, "must be provided")],
         ),
-        row(
+        route_cases(
             "POST",
             "/v3/admin/cs/capacity",
             vec![
@@ -829,8 +829,8 @@ pub(crate) fn v3_route_cases() -> Vec<RouteCases> {
         cluster_route_cases(),
     ]
     .concat();
-    rows.extend(ROUTES_WITHOUT_VALIDATION.iter().map(|(verb, path)| RouteCases {
-        verb,
+    rows.extend(ROUTES_WITHOUT_VALIDATION.iter().map(|(method, path)| RouteCases {
+        method,
         path,
         reads: false,
         cases: Vec::new(),

@@ -66,11 +66,11 @@ fn is_java_specific(text: &str) -> bool {
 pub(crate) fn diff(
     case: &Case,
     recorded: &RecordedResponse<'_>,
-    answer: &NormalizedResponse,
+    response: &NormalizedResponse,
     rigour: Strictness,
 ) -> Vec<String> {
     let lenient = rigour == Strictness::Lenient;
-    let (wanted, got) = (recorded.status(), u64::from(answer.status));
+    let (wanted, got) = (recorded.status(), u64::from(response.status));
     if lenient && wanted >= 400 && got >= 400 && (wanted == got || ![404, 405, 501].contains(&got)) {
         return Vec::new();
     }
@@ -84,26 +84,26 @@ pub(crate) fn diff(
     let mut differences = Vec::new();
     let kind = recorded.0["kind"].as_str().unwrap_or_default();
     let media = recorded.0["ctype"].as_str().unwrap_or_default();
-    if !lenient && kind != "empty" && media != answer.media {
-        differences.push(format!("content type {:?} instead of {media:?}", answer.media));
+    if !lenient && kind != "empty" && media != response.media {
+        differences.push(format!("content type {:?} instead of {media:?}", response.media));
     }
     if level == "ctype" {
         return differences;
     }
-    if kind != answer.body.kind() {
+    if kind != response.body.kind() {
         if !(wanted >= 400 && lenient) {
-            differences.push(format!("a {} body instead of {kind}", answer.body.kind()));
+            differences.push(format!("a {} body instead of {kind}", response.body.kind()));
         }
         return differences;
     }
-    match &answer.body {
+    match &response.body {
         Body::Json(json) | Body::Zip(json) => {
             differences.extend(diff_json(case, recorded, json, level, rigour))
         }
         Body::Text(text) if level == "value" => differences.extend(diff_text(case, recorded, text, lenient)),
         Body::Text(_) | Body::Empty => {}
     }
-    differences.extend(diff_headers(case, recorded, answer, lenient));
+    differences.extend(diff_headers(case, recorded, response, lenient));
     differences
 }
 
@@ -128,7 +128,7 @@ fn diff_text(case: &Case, recorded: &RecordedResponse<'_>, text: &str, lenient: 
 fn diff_headers(
     case: &Case,
     recorded: &RecordedResponse<'_>,
-    answer: &NormalizedResponse,
+    response: &NormalizedResponse,
     lenient: bool,
 ) -> Vec<String> {
     let unstable = recorded.strings("unstable_headers");
@@ -139,7 +139,7 @@ fn diff_headers(
         }
         let (wanted, got) = (
             recorded.header(&name),
-            answer.headers.get(&name).map(String::as_str),
+            response.headers.get(&name).map(String::as_str),
         );
         // Times always differ from the recorded ones, even if they happened to be equal in all recordings.
         let masked = unstable.contains(&name) || name == "last-modified";
@@ -212,7 +212,7 @@ fn diff_json(
     }
     if !lenient {
         for path in got.keys().filter(|path| !wanted.contains_key(*path)) {
-            let parent = parent(path);
+            let parent = parent_path(path);
             if !is_masked(path, &mask) && wanted.get(parent).is_some_and(|(kind, _)| *kind == "object") {
                 differences.push(format!("{path} is extra"));
             }
@@ -224,7 +224,7 @@ fn diff_json(
 /// True if the difference follows from another one that is already reported: the length of an array, or a missing
 /// parent.
 fn is_already_reported(path: &str, wanted: &FlatJson, got: &FlatJson) -> bool {
-    let in_array = wanted.get(parent(path)).is_some_and(|(kind, _)| *kind == "array");
+    let in_array = wanted.get(parent_path(path)).is_some_and(|(kind, _)| *kind == "array");
     let below_missing = wanted.keys().any(|other| {
         other != "."
             && !got.contains_key(other)
@@ -235,7 +235,7 @@ fn is_already_reported(path: &str, wanted: &FlatJson, got: &FlatJson) -> bool {
     in_array || below_missing
 }
 
-fn parent(path: &str) -> &str {
+fn parent_path(path: &str) -> &str {
     match path.rsplit_once('/') {
         None | Some(("", _)) => ".",
         Some((parent, _)) => parent,

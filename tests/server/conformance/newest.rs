@@ -14,7 +14,7 @@ use super::replay::{Body, Case, NormalizedResponse, ReplayPass};
 const CASE_RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends all requests of a list and returns the differences.
-pub(crate) async fn differences(list: &str, pass: &mut ReplayPass) -> Vec<String> {
+pub(crate) async fn collect_differences(list: &str, pass: &mut ReplayPass) -> Vec<String> {
     let lists: Value = serde_json::from_str(include_str!("newest.json")).expect("JSON");
     let cases = lists[list].as_array().expect("a list of cases");
     let mut found = Vec::new();
@@ -24,25 +24,25 @@ pub(crate) async fn differences(list: &str, pass: &mut ReplayPass) -> Vec<String
         } else {
             Duration::ZERO
         };
-        let compare = async || difference(&case.0, &pass.send(&case, |_| true).await);
+        let compare = async || find_difference(&case.0, &pass.send(&case, |_| true).await);
         let difference = retry_with_limit(limit, compare, Option::is_none).await;
         found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
     }
     found
 }
 
-fn difference(case: &Value, answer: &NormalizedResponse) -> Option<String> {
-    let body = match &answer.body {
+fn find_difference(case: &Value, response: &NormalizedResponse) -> Option<String> {
+    let body = match &response.body {
         Body::Empty => Value::Null,
         Body::Json(body) | Body::Zip(body) => body.clone(),
         Body::Text(text) => text.trim_end().into(),
     };
-    let is_right = case["status"] == answer.status && json_matches(&case["body"], &body);
+    let is_correct = case["status"] == response.status && json_matches(&case["body"], &body);
     let wanted = &case["body"];
-    (!is_right).then(|| {
+    (!is_correct).then(|| {
         format!(
             "{} {body}\n    instead of {} {wanted}",
-            answer.status, case["status"]
+            response.status, case["status"]
         )
     })
 }

@@ -121,8 +121,8 @@ impl ReplayPass {
             let request = http::Request::post(&target)
                 .header("host", "x")
                 .body(Full::default());
-            let answer = exchange(self.address, request.expect("a request")).await;
-            String::from_utf8_lossy(answer.body()).contains("\"globalAdmin\":true")
+            let response = exchange(self.address, request.expect("a request")).await;
+            String::from_utf8_lossy(response.body()).contains("\"globalAdmin\":true")
         })
         .await;
     }
@@ -143,16 +143,16 @@ impl ReplayPass {
         } else {
             Duration::ZERO
         };
-        let answer = retry_with_limit(settle, || self.send_once(case), good).await;
-        self.save_variables(case, &answer);
-        answer
+        let response = retry_with_limit(settle, || self.send_once(case), good).await;
+        self.save_variables(case, &response);
+        response
     }
 
     async fn send_once(&self, case: &Case) -> NormalizedResponse {
-        let request = self.build(&case.0);
+        let request = self.build_request(&case.0);
         let background = case.0.get("background").map(|background| {
             let after = background["after"].as_f64().unwrap_or(1.0);
-            (after, self.build(background))
+            (after, self.build_request(background))
         });
         let beside = async {
             if let Some((after, request)) = background {
@@ -161,24 +161,24 @@ impl ReplayPass {
                 drop(exchange(self.address, request).await);
             }
         };
-        let (answer, ()) = tokio::join!(exchange(self.address, request), beside);
-        self.normalise(answer)
+        let (response, ()) = tokio::join!(exchange(self.address, request), beside);
+        self.normalise(response)
     }
 
-    fn build(&self, case: &Value) -> http::Request<Full<Bytes>> {
+    fn build_request(&self, case: &Value) -> http::Request<Full<Bytes>> {
         let method = case["method"].as_str().unwrap_or("GET");
         let mut target = format!(
             "{}{}",
             self.context,
             self.expand_placeholders(case["path"].as_str().unwrap_or_default())
         );
-        let query = self.form(&case["q"]);
+        let query = self.encode_form(&case["q"]);
         if !query.is_empty() {
             target = format!("{target}?{query}");
         }
         let form = "application/x-www-form-urlencoded";
         let file = match (&case["zip"], case["file"].as_str()) {
-            (Value::Object(entries), _) => Some(self.zip(entries)),
+            (Value::Object(entries), _) => Some(self.build_zip(entries)),
             (_, Some(text)) => Some(self.expand_placeholders(text).into_bytes()),
             _ => None,
         };
@@ -186,7 +186,7 @@ impl ReplayPass {
             let (body, kind) = self.multipart_form(&case["fields"], &file);
             (body, Some(kind))
         } else if case["form"].is_object() {
-            (self.form(&case["form"]).into_bytes(), Some(form.to_owned()))
+            (self.encode_form(&case["form"]).into_bytes(), Some(form.to_owned()))
         } else if let Some(json) = case.get("json").filter(|json| !json.is_null()) {
             let json = self.expand_placeholders(&json.to_string());
             (json.into_bytes(), Some("application/json".to_owned()))
@@ -215,7 +215,7 @@ impl ReplayPass {
         request.body(Full::from(body)).expect("a request")
     }
 
-    fn zip(&self, entries: &serde_json::Map<String, Value>) -> Vec<u8> {
+    fn build_zip(&self, entries: &serde_json::Map<String, Value>) -> Vec<u8> {
         let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for (name, content) in entries {
             let options = zip::write::SimpleFileOptions::default();
@@ -242,7 +242,7 @@ impl ReplayPass {
         (body, "multipart/form-data; boundary=b".to_owned())
     }
 
-    fn form(&self, fields: &Value) -> String {
+    fn encode_form(&self, fields: &Value) -> String {
         let encode = |text: &str| -> String {
             let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(byte);
             text.bytes()
@@ -281,14 +281,14 @@ impl ReplayPass {
         filled + rest
     }
 
-    fn save_variables(&mut self, case: &Case, answer: &NormalizedResponse) {
+    fn save_variables(&mut self, case: &Case, response: &NormalizedResponse) {
         for (name, path) in case.0["save"].as_object().into_iter().flatten() {
             let header = path.as_str().and_then(|path| path.strip_prefix("header:"));
-            if let Some(value) = header.and_then(|header| answer.headers.get(&header.to_lowercase())) {
+            if let Some(value) = header.and_then(|header| response.headers.get(&header.to_lowercase())) {
                 self.saved.insert(name.clone(), value.clone());
                 continue;
             }
-            let json: Value = serde_json::from_str(&answer.raw).unwrap_or_default();
+            let json: Value = serde_json::from_str(&response.raw).unwrap_or_default();
             let value = path
                 .as_str()
                 .unwrap_or_default()
@@ -306,13 +306,13 @@ impl ReplayPass {
         }
     }
 
-    fn normalise(&self, answer: http::Response<Bytes>) -> NormalizedResponse {
+    fn normalise(&self, response: http::Response<Bytes>) -> NormalizedResponse {
         let mask = |text: &str| {
             text.replace(&self.run, "$RUN")
                 .replace(&self.run.to_uppercase(), "$RUN")
                 .replace(&format!("127.0.0.1:{}", self.address.port()), "127.0.0.1:$PORT")
         };
-        let headers: BTreeMap<String, String> = answer
+        let headers: BTreeMap<String, String> = response
             .headers()
             .iter()
             .map(|(name, value)| (name.to_string(), mask(&String::from_utf8_lossy(value.as_bytes()))))
@@ -321,7 +321,7 @@ impl ReplayPass {
             .get("content-type")
             .map(|kind| kind.split(';').next().unwrap_or_default().trim().to_lowercase());
         let media = media.unwrap_or_default();
-        let bytes = answer.body();
+        let bytes = response.body();
         let raw = String::from_utf8_lossy(bytes).into_owned();
         let text = mask(&raw);
         let looks_like_json =
@@ -334,7 +334,7 @@ impl ReplayPass {
             _ => Body::Text(text),
         };
         NormalizedResponse {
-            status: answer.status().as_u16(),
+            status: response.status().as_u16(),
             media,
             headers,
             body,
@@ -371,8 +371,8 @@ async fn exchange(address: SocketAddr, request: http::Request<Full<Bytes>>) -> h
         .await
         .expect("a connection");
     let connection = tokio::spawn(connection);
-    let answer = sender.send_request(request).await.expect("an answer");
-    let (head, body) = answer.into_parts();
+    let response = sender.send_request(request).await.expect("an answer");
+    let (head, body) = response.into_parts();
     let body = body.collect().await.expect("a whole body").to_bytes();
     drop(sender);
     drop(connection.await);

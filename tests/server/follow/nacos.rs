@@ -35,13 +35,13 @@ pub(crate) struct State {
     pub(crate) configs: BTreeMap<[String; 3], String>,
     /// Instances by client and service.
     pub(crate) clients: BTreeMap<(String, String), RegisteredInstance>,
-    beaten: BTreeMap<String, Instant>,
+    last_heartbeats: BTreeMap<String, Instant>,
     /// Weights that operators have set, by port.
     weights: BTreeMap<u16, f64>,
     /// Addresses that are listed twice, and since when.
-    doubled: BTreeMap<(String, String, u16), Instant>,
+    duplicates: BTreeMap<(String, String, u16), Instant>,
     /// The longest time for which an address was listed twice.
-    pub(crate) doubled_for: Duration,
+    pub(crate) longest_duplicate: Duration,
     /// Whether all requests are rejected with 403.
     pub(crate) is_closed: bool,
     /// Number of requests that were rejected with 403.
@@ -142,14 +142,14 @@ impl MockNacos {
             let (verb, path, params) = read_request(&mut reader)?;
             let (status, body) = {
                 let mut state = self.state();
-                let answer = state.handle_request(&verb, &path, &params);
+                let response = state.handle_request(&verb, &path, &params);
                 state.track_duplicates();
-                answer
+                response
             };
             let length = body.len();
-            let answer = format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}");
+            let response = format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}");
             let mut socket = socket;
-            socket.write_all(answer.as_bytes()).ok()?;
+            socket.write_all(response.as_bytes()).ok()?;
         }
     }
 }
@@ -204,19 +204,19 @@ impl State {
             *seen.entry((service.clone(), it.ip.clone(), it.port)).or_insert(0) += 1;
         }
         let now = Instant::now();
-        self.doubled.retain(|address, _| seen.contains_key(address));
+        self.duplicates.retain(|address, _| seen.contains_key(address));
         for (address, times) in seen {
             if times > 1 {
-                let since = *self.doubled.entry(address).or_insert(now);
-                self.doubled_for = self.doubled_for.max(now - since);
-            } else if let Some(since) = self.doubled.remove(&address) {
-                self.doubled_for = self.doubled_for.max(now - since);
+                let since = *self.duplicates.entry(address).or_insert(now);
+                self.longest_duplicate = self.longest_duplicate.max(now - since);
+            } else if let Some(since) = self.duplicates.remove(&address) {
+                self.longest_duplicate = self.longest_duplicate.max(now - since);
             }
         }
     }
 
     fn expire_clients(&mut self) {
-        let beaten = &self.beaten;
+        let beaten = &self.last_heartbeats;
         self.clients.retain(|(client, _), _| {
             beaten
                 .get(client)
@@ -293,7 +293,7 @@ impl State {
                 let is_known = self.clients.contains_key(&client);
                 let address = format!("{}:{}", text("ip"), text("port"));
                 *self.beats.entry(address).or_default() += u32::from(is_known);
-                self.beaten.insert(client.0, Instant::now());
+                self.last_heartbeats.insert(client.0, Instant::now());
                 let code = if is_known { 10_200 } else { 20_404 };
                 json(json!({"code": code, "clientBeatInterval": 5_000, "lightBeatEnabled": true}))
             }
@@ -314,7 +314,7 @@ impl State {
             is_ephemeral,
         };
         if is_ephemeral {
-            self.beaten.insert(client.0.clone(), Instant::now());
+            self.last_heartbeats.insert(client.0.clone(), Instant::now());
         }
         self.clients.insert(client, registered);
     }

@@ -35,7 +35,7 @@ const INSTANCE_LIST_PATH: &str =
     "/nacos/v3/console/ns/instance/list?namespaceId=dev&groupName=DEFAULT_GROUP&pageNo=1&pageSize=9";
 
 /// A site with a namespace, a config, and an instance of each kind.
-async fn first_site() -> TestServer {
+async fn start_first_site() -> TestServer {
     let ports = std::iter::repeat_with(ports::free);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
@@ -104,9 +104,9 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
             "/nacos/v1/console/namespaces?namespaceId=dev".to_owned(),
         ),
     ] {
-        let answer = send_request(at, verb, &target).await;
-        let is_refused = answer.status != 200 && answer.body.contains(owner);
-        assert!(is_refused, "{verb} {target}: {} {}", answer.status, answer.body);
+        let response = send_request(at, verb, &target).await;
+        let is_refused = response.status != 200 && response.body.contains(owner);
+        assert!(is_refused, "{verb} {target}: {} {}", response.status, response.body);
     }
     let mut client = Client::connect_to_address(grpc).await;
     let publish = ConfigPublishRequest {
@@ -116,8 +116,8 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
         content: "2".into(),
         ..ConfigPublishRequest::default()
     };
-    let refused = client.send_request(&publish).await;
-    assert!(refused.body.to_string().contains(owner), "{:?}", refused.body);
+    let rejected = client.send_request(&publish).await;
+    assert!(rejected.body.to_string().contains(owner), "{:?}", rejected.body);
     let register = PersistentInstanceRequest {
         namespace: "dev".into(),
         group_name: "DEFAULT_GROUP".into(),
@@ -131,13 +131,13 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
         },
         ..PersistentInstanceRequest::default()
     };
-    let refused = client.send_request(&register).await;
-    assert!(refused.body.to_string().contains(owner), "{:?}", refused.body);
+    let rejected = client.send_request(&register).await;
+    assert!(rejected.body.to_string().contains(owner), "{:?}", rejected.body);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn second_site_has_read_only_copies() {
-    let first = first_site().await;
+    let first = start_first_site().await;
     let owner = format!("http://{}", first.address());
     let beat = |port| register_instance_path(port).replace("instance?", "instance/beat?");
     let second = Cluster::start_with_voters(3, Tuning::default()).await;
@@ -202,11 +202,11 @@ async fn second_site_has_read_only_copies() {
         .await;
     assert!(listed.body.contains("\"totalCount\":0"), "{}", listed.body);
     let back = format!("{SYNC_PATH}?readOnly=true&namespaces=dev&url=http://{}", nodes[0]);
-    let refused = send_request(first.address(), "POST", &back).await;
+    let rejected = send_request(first.address(), "POST", &back).await;
     assert!(
-        refused.status == 400 && refused.body.contains("is a read-only copy"),
+        rejected.status == 400 && rejected.body.contains("is a read-only copy"),
         "{}",
-        refused.body
+        rejected.body
     );
 
     first.close().await;
@@ -244,7 +244,7 @@ async fn second_site_has_read_only_copies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn existing_local_data_is_not_lost() {
-    let first = first_site().await;
+    let first = start_first_site().await;
     let second = start_server().await;
     request(&second, "POST", &format!("{CONFIG_PATH}=a&content=other")).await;
     request(&second, "POST", &format!("{CONFIG_PATH}=old&content=1")).await;
@@ -287,7 +287,7 @@ async fn existing_local_data_is_not_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
-    let (first, second) = (first_site().await, start_server().await);
+    let (first, second) = (start_first_site().await, start_server().await);
     request(&first, "POST", &format!("{CONFIG_PATH}=a&content=newer")).await;
     wait_until("it follows", async || {
         send_request(second.address(), "POST", &start_sync_path(&first, "dev"))
@@ -325,7 +325,7 @@ async fn sync_works_with_any_remote_node() {
     let (mut main, second, stranger) = (
         Cluster::start_with_voters(3, Tuning::default()).await,
         start_server().await,
-        first_site().await,
+        start_first_site().await,
     );
     let nodes = main.http_addresses();
     let begin = async |url: String| {
@@ -344,19 +344,19 @@ async fn sync_works_with_any_remote_node() {
     })
     .await;
     arrives("1").await;
-    main.take(3).stop().await;
+    main.take_node(3).stop().await;
     arrives("2").await;
-    let refused = begin(stranger.address().to_string()).await;
+    let rejected = begin(stranger.address().to_string()).await;
     assert!(
-        refused.body.contains("finish that sync first"),
+        rejected.body.contains("finish that sync first"),
         "{}",
-        refused.body
+        rejected.body
     );
-    let refused = begin(format!("{},{}", nodes[0], stranger.address())).await;
+    let rejected = begin(format!("{},{}", nodes[0], stranger.address())).await;
     assert!(
-        refused.body.contains("not a node of the same"),
+        rejected.body.contains("not a node of the same"),
         "{}",
-        refused.body
+        rejected.body
     );
     assert_eq!(begin(nodes[0].to_string()).await.status, 200);
     arrives("3").await;

@@ -11,10 +11,10 @@ pub(crate) use support::grpc_node::{Client, GrpcResponse, Node};
 /// A client that listens to a config that does not exist.
 pub(crate) async fn listening_client(node: &Node, data_id: &str) -> Client {
     let mut client = node.client().await;
-    let answer = client
+    let response = client
         .send_request(&batch_listen_request(&[(data_id, "", "")]))
         .await;
-    assert_eq!(answer.body["changedConfigs"], serde_json::json!([]));
+    assert_eq!(response.body["changedConfigs"], serde_json::json!([]));
     client
 }
 

@@ -91,7 +91,7 @@ impl Subscriber for Client {
     }
 }
 
-pub(crate) fn list(page: i32, size: i32) -> ServiceListRequest<'static> {
+pub(crate) fn service_list_request(page: i32, size: i32) -> ServiceListRequest<'static> {
     ServiceListRequest {
         group_name: "g".into(),
         page_no: page,

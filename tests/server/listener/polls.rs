@@ -21,7 +21,7 @@ pub(crate) const LISTENER_PATH: &str = "/nacos/v1/cs/configs/listener";
 /// A server with its own data directory.
 pub(crate) struct Node {
     pub server: Server,
-    _folder: TempDir,
+    _dir: TempDir,
 }
 
 impl Node {
@@ -40,7 +40,7 @@ impl Node {
             .expect("a server");
         Node {
             server,
-            _folder: directory,
+            _dir: directory,
         }
     }
 
@@ -100,11 +100,11 @@ impl Client {
             request = request.header(*name, value);
         }
         let request = request.body(Full::new(Bytes::copy_from_slice(form.as_bytes())));
-        let answer = sender
+        let response = sender
             .send_request(request.expect("a request"))
             .await
             .expect("an answer");
-        let (head, body) = answer.into_parts();
+        let (head, body) = response.into_parts();
         let body = body.collect().await.expect("a whole body").to_bytes();
         drop(sender);
         drop(connection.await);
@@ -118,8 +118,8 @@ impl Client {
     /// Publishes a config in the group `g`.
     pub(crate) async fn publish(&self, namespace: &str, data_id: &str, content: &str) {
         let form = format!("tenant={namespace}&group=g&dataId={data_id}&content={content}");
-        let answer = self.send("POST", CONFIGS_PATH, &form).await;
-        assert_eq!((answer.status, answer.body.as_str()), (200, "true"), "{data_id}");
+        let response = self.send("POST", CONFIGS_PATH, &form).await;
+        assert_eq!((response.status, response.body.as_str()), (200, "true"), "{data_id}");
     }
 
     pub(crate) async fn remove(&self, data_id: &str) {
@@ -129,18 +129,18 @@ impl Client {
 
     /// Reads the content from this node; `None` if the config does not exist.
     pub(crate) async fn read(&self, data_id: &str) -> Option<String> {
-        let answer = self
+        let response = self
             .send("GET", &format!("{CONFIGS_PATH}?group=g&dataId={data_id}"), "")
             .await;
-        (answer.status == 200).then_some(answer.body)
+        (response.status == 200).then_some(response.body)
     }
 
     /// Sends a long poll of thirty seconds. Returns the decoded body.
     pub(crate) async fn poll(&self, listening: &str) -> String {
         let client = self.with_header("long-pulling-timeout", "30000");
-        let answer = client.send("POST", LISTENER_PATH, &form(listening)).await;
-        assert_eq!(answer.status, 200, "{}", answer.body);
-        decode_poll_result(&answer.body)
+        let response = client.send("POST", LISTENER_PATH, &poll_form(listening)).await;
+        assert_eq!(response.status, 200, "{}", response.body);
+        decode_poll_result(&response.body)
     }
 
     /// Sends a long poll from a background task.
@@ -154,7 +154,7 @@ impl Client {
         let client = self
             .with_header("long-pulling-timeout", "600000")
             .with_header("long-pulling-timeout-no-hangup", "true");
-        client.send("POST", LISTENER_PATH, &form(listening)).await
+        client.send("POST", LISTENER_PATH, &poll_form(listening)).await
     }
 
     /// Waits until this number of polls is waiting on this node.
@@ -187,7 +187,7 @@ fn md5(content: &str) -> String {
 }
 
 /// Builds the form body of a poll.
-pub(crate) fn form(listening: &str) -> String {
+pub(crate) fn poll_form(listening: &str) -> String {
     let listening = listening.replace('\u{1}', "%01").replace('\u{2}', "%02");
     format!("Listening-Configs={listening}")
 }
@@ -201,11 +201,11 @@ fn decode_poll_result(body: &str) -> String {
 /// A TCP proxy to a node that can be cut. While it is cut, no data passes, and existing connections are closed.
 pub(crate) struct Link {
     pub address: SocketAddr,
-    state: watch::Sender<State>,
+    state: watch::Sender<LinkState>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-struct State {
+struct LinkState {
     to: Option<SocketAddr>,
     is_cut: bool,
 }
@@ -215,7 +215,7 @@ impl Link {
     pub(crate) async fn new() -> Link {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let state = watch::Sender::new(State {
+        let state = watch::Sender::new(LinkState {
             to: None,
             is_cut: false,
         });
@@ -232,9 +232,9 @@ impl Link {
     }
 }
 
-async fn forward_connections(listener: TcpListener, state: watch::Receiver<State>) {
+async fn forward_connections(listener: TcpListener, state: watch::Receiver<LinkState>) {
     while let Ok((mut socket, _)) = listener.accept().await {
-        let State {
+        let LinkState {
             to: Some(to),
             is_cut: false,
         } = *state.borrow()

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::{ReleaseFixture, ai_target, change};
+use super::{ReleaseFixture, ai_target, config_change};
 
 /// Returns the activity list with one line per change, oldest first.
-async fn activity(site: &ReleaseFixture, token: &str, query: &str) -> Vec<String> {
+async fn activity_lines(site: &ReleaseFixture, token: &str, query: &str) -> Vec<String> {
     let (status, page) = site
         .send(token, "GET", &format!("/v3/console/rnacos/activity?{query}"), "")
         .await;
@@ -27,12 +27,12 @@ async fn activity(site: &ReleaseFixture, token: &str, query: &str) -> Vec<String
 #[tokio::test(flavor = "multi_thread")]
 async fn users_see_changes_of_readable_items() {
     let site = ReleaseFixture::open().await;
-    let tess = site.user("tess", "test:*:*", "r").await;
-    let dana = site.user("dana", "prod:*:ai/pay", "r").await;
-    let nina = site.user("nina", "prod:g:config/a", "rw").await;
+    let tess = site.add_user("tess", "test:*:*", "r").await;
+    let dana = site.add_user("dana", "prod:*:ai/pay", "r").await;
+    let nina = site.add_user("nina", "prod:g:config/a", "rw").await;
     site.allow_emergencies("nina").await;
     for (namespace, name) in [("test", "a"), ("prod", "b")] {
-        site.release(json!({"changes": [change(namespace, name, Some("1"))], "reason": "first"}))
+        site.release(json!({"changes": [config_change(namespace, name, Some("1"))], "reason": "first"}))
             .await;
     }
     for kind in ["mcp", "agent", "prompt"] {
@@ -45,17 +45,17 @@ async fn users_see_changes_of_readable_items() {
         "/v3/console/ai/mcp?namespaceId=prod&mcpName=pay&withRelease=true",
     )
     .await;
-    let both = ["a", "b"].map(|name| change("prod", name, Some("2")));
+    let both = ["a", "b"].map(|name| config_change("prod", name, Some("2")));
     site.release(json!({"changes": both, "propose": true, "reason": "about b"}))
         .await;
     let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
     site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
         .await;
-    let urgent = json!({"changes": [change("prod", "a", Some("3"))], "emergencyReason": "fire"});
+    let urgent = json!({"changes": [config_change("prod", "a", Some("3"))], "emergencyReason": "fire"});
     assert_eq!(site.try_release(&nina, &urgent).await.0, 200);
 
     assert_eq!(
-        activity(&site, &tess, "").await,
+        activity_lines(&site, &tess, "").await,
         ["test namespace.create", "test config.publish first"]
     );
     let of_nina = [
@@ -63,36 +63,36 @@ async fn users_see_changes_of_readable_items() {
         "prod approvals.set",
         "prod config.publish fire",
     ];
-    assert_eq!(activity(&site, &nina, "").await, of_nina);
+    assert_eq!(activity_lines(&site, &nina, "").await, of_nina);
     let of_dana = [
         "prod mcp.change pay 1.1.0",
         "prod agent.change pay 1.1.0",
         "prod prompt.change pay 1.1.0",
         "prod mcp.delete pay 1.1.0",
     ];
-    assert_eq!(activity(&site, &dana, "name=pay").await, of_dana);
+    assert_eq!(activity_lines(&site, &dana, "name=pay").await, of_dana);
     assert_eq!(
-        activity(&site, &dana, "action=mcp.&pageSize=1").await,
+        activity_lines(&site, &dana, "action=mcp.&pageSize=1").await,
         of_dana[3..]
     );
-    assert_eq!(activity(&site, &site.admin, "emergency=true").await, of_nina[2..]);
+    assert_eq!(activity_lines(&site, &site.admin, "emergency=true").await, of_nina[2..]);
     assert_eq!(
-        activity(&site, &site.admin, "part=ABOUT").await,
+        activity_lines(&site, &site.admin, "part=ABOUT").await,
         ["prod proposal.open about b"]
     );
-    assert_eq!(activity(&site, &site.admin, "kind=service").await, [""; 0]);
+    assert_eq!(activity_lines(&site, &site.admin, "kind=service").await, [""; 0]);
     assert_ne!(
-        activity(&site, &site.admin, "target=mcp-endpoints").await,
+        activity_lines(&site, &site.admin, "target=mcp-endpoints").await,
         [""; 0]
     );
-    assert_eq!(activity(&site, &site.admin, "kind=user").await.len(), 4);
-    site.door.close().await;
+    assert_eq!(activity_lines(&site, &site.admin, "kind=user").await.len(), 4);
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_omit_ai_registry_configs_on_request() {
     let site = ReleaseFixture::open().await;
-    site.release(json!({"changes": [change("prod", "a", Some("1"))]}))
+    site.release(json!({"changes": [config_change("prod", "a", Some("1"))]}))
         .await;
     site.change_ai_registry(
         &site.admin,
@@ -107,7 +107,7 @@ async fn lists_omit_ai_registry_configs_on_request() {
             count
         );
     }
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -132,5 +132,5 @@ async fn import_dry_run_reports_failing_roles() {
         "{foreseen:?}"
     );
     assert_eq!(import("").await, foreseen);
-    site.door.close().await;
+    site.server.close().await;
 }

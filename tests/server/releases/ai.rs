@@ -53,14 +53,14 @@ async fn undo_reverts_prompt_version_and_reports_deletion() {
     let all = "/v3/console/ai/prompt?namespaceId=prod&promptKey=pay&withRelease=true";
     let deleted = site.change_ai_registry(admin, "DELETE", all).await;
     assert_eq!(site.undo(admin, &deleted).await, ["final"]);
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_permission_suffices_for_undo() {
     let site = ReleaseFixture::open().await;
-    let dana = site.user("dana", "prod:*:ai/pay", "rw").await;
-    let other = site.user("olga", "prod:*:ai/other", "rw").await;
+    let dana = site.add_user("dana", "prod:*:ai/pay", "rw").await;
+    let other = site.add_user("olga", "prod:*:ai/other", "rw").await;
     let server = |version| ai_target("mcp", "prod", version, "10.0.0.1") + "&latest=true";
     site.change_ai_registry(&dana, "POST", &server("1.0.0")).await;
     let second = site.change_ai_registry(&dana, "PUT", &server("2.0.0")).await;
@@ -76,7 +76,7 @@ async fn mcp_server_permission_suffices_for_undo() {
     assert_eq!(site.latest_version("mcpServer").await, "1.0.0");
     assert_eq!(site.undo(&dana, &back).await, ["change"]);
     assert_eq!(site.latest_version("mcpServer").await, "2.0.0");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,13 +98,13 @@ async fn proposed_version_gets_publish_time() {
         )
         .await;
     assert_eq!(versions["pageItems"][0]["gmtModified"], rows["items"][0]["atMs"]);
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_permission_covers_no_other_config_or_service() {
     let site = ReleaseFixture::open().await;
-    let dana = site.user("dana", "prod:*:ai/*", "rw").await;
+    let dana = site.add_user("dana", "prod:*:ai/*", "rw").await;
     let own = |text| json!({"namespaceId": "prod", "groupName": "agent", "dataId": "pay", "appName": "pay", "content": text});
     site.release(json!({"changes": [own("1")]})).await;
     let second = site.release(json!({"changes": [own("2")]})).await["release"].take();
@@ -122,7 +122,7 @@ async fn ai_registry_permission_covers_no_other_config_or_service() {
     let other =
         json!({"type": "REF", "data": {"namespaceId": "prod", "groupName": "bank", "serviceName": "vault"}})
             .to_string();
-    let fields = super::form(&[
+    let fields = super::encode_form(&[
         ("serverSpecification", &server),
         ("endpointSpecification", &other),
     ]);
@@ -139,14 +139,14 @@ async fn ai_registry_permission_covers_no_other_config_or_service() {
         let undo = json!({"undo": {"releases": [id]}, "propose": is_proposed});
         assert_eq!(site.try_release(&dana, &undo).await.0, 403, "{undo}");
     }
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_finds_last_use_of_reason_and_keeps_recreated_prompt() {
     let site = ReleaseFixture::open().await;
-    let nina = site.user("nina", "*:*:*", "rw").await;
-    site.release(json!({"changes": [super::change("prod", "a", Some("1"))], "reason": "deploy"}))
+    let nina = site.add_user("nina", "*:*:*", "rw").await;
+    site.release(json!({"changes": [super::config_change("prod", "a", Some("1"))], "reason": "deploy"}))
         .await;
     let prompt = ai_target("prompt", "prod", "1.0.0", "text") + "&reason=deploy";
     let first = site.change_ai_registry(&nina, "POST", &prompt).await;
@@ -162,5 +162,5 @@ async fn undo_finds_last_use_of_reason_and_keeps_recreated_prompt() {
     .await;
     site.change_ai_registry(&nina, "POST", &prompt).await;
     assert_eq!(site.undo(&nina, &first).await, ["keep"]);
-    site.door.close().await;
+    site.server.close().await;
 }

@@ -9,23 +9,23 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use super::{ReleaseFixture, ai_target, change, merge_json_objects};
+use super::{ReleaseFixture, ai_target, config_change, merge_json_objects};
 
 const NAMESPACES: [&str; 2] = ["test", "prod"];
 const NAMES: [&str; 2] = ["a.json", "b.json"];
 const CONTENTS: [&str; 3] = ["1", "2", "{"];
 const ROUNDS: usize = 150;
 
-fn pick<T: Clone>(dice: &mut StdRng, from: &[T]) -> T {
-    from.choose(dice).expect("a choice").clone()
+fn pick<T: Clone>(rng: &mut StdRng, from: &[T]) -> T {
+    from.choose(rng).expect("a choice").clone()
 }
 
-fn random_change(dice: &mut StdRng) -> Value {
-    let content = dice.random_bool(0.8).then(|| pick(dice, &CONTENTS));
-    let change = change(pick(dice, &NAMESPACES), pick(dice, &NAMES), content);
-    let md5 = Md5::of(pick(dice, &CONTENTS).as_bytes()).to_string();
+fn random_change(rng: &mut StdRng) -> Value {
+    let content = rng.random_bool(0.8).then(|| pick(rng, &CONTENTS));
+    let change = config_change(pick(rng, &NAMESPACES), pick(rng, &NAMES), content);
+    let md5 = Md5::of(pick(rng, &CONTENTS).as_bytes()).to_string();
     let variant = |kind| json!({"grayName": "v", "grayType": kind, "grayRuleExp": "10.0.0.1"});
-    let more = match dice.random_range(0..12) {
+    let more = match rng.random_range(0..12) {
         0 => json!({"md5": ""}),
         1 => json!({"md5": md5}),
         2 | 3 => variant("beta"),
@@ -35,13 +35,13 @@ fn random_change(dice: &mut StdRng) -> Value {
     merge_json_objects(change, more)
 }
 
-fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
-    let what = match made.last().filter(|_| dice.random_bool(0.15)) {
+fn random_request(rng: &mut StdRng, created: &[Value]) -> Value {
+    let what = match created.last().filter(|_| rng.random_bool(0.15)) {
         Some(id) => json!({"undo": {"releases": [id]}}),
-        None => json!({"changes": Vec::from_iter((0..dice.random_range(1..3)).map(|_| random_change(dice)))}),
+        None => json!({"changes": Vec::from_iter((0..rng.random_range(1..3)).map(|_| random_change(rng)))}),
     };
     // The scheduled time is in 2096, so it is never reached.
-    let at_ms = 4_000_000_000_000_i64 + dice.random_range(0..3);
+    let at_ms = 4_000_000_000_000_i64 + rng.random_range(0..3);
     let routes = [
         json!({}),
         json!({}),
@@ -49,7 +49,7 @@ fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
         json!({"propose": true}),
         json!({"atMs": at_ms}),
     ];
-    merge_json_objects(what, pick(dice, &routes))
+    merge_json_objects(what, pick(rng, &routes))
 }
 
 async fn visible_state(site: &ReleaseFixture) -> Vec<Value> {
@@ -83,20 +83,20 @@ fn strip_generated_ids((status, mut data): (u16, Value)) -> (u16, Value) {
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_matches_real_run() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
-    let (site, mut dice) = (ReleaseFixture::open().await, StdRng::seed_from_u64(seed));
+    let (site, mut rng) = (ReleaseFixture::open().await, StdRng::seed_from_u64(seed));
     let users = [
         site.admin.clone(),
-        site.user("rita", "*:*:*", "r").await,
-        site.user("tess", "test:*:*", "rw").await,
-        site.user("nina", "*:*:*", "rw").await,
+        site.add_user("rita", "*:*:*", "r").await,
+        site.add_user("tess", "test:*:*", "rw").await,
+        site.add_user("nina", "*:*:*", "rw").await,
     ];
     site.allow_emergencies("nina").await;
-    let (mut made, mut seen) = (Vec::new(), BTreeSet::new());
+    let (mut created, mut seen) = (Vec::new(), BTreeSet::new());
     for round in 0..ROUNDS {
         if round % 25 == 0 {
             let (namespace, mode) = (
-                pick(&mut dice, &NAMESPACES),
-                pick(&mut dice, &["off", "warn", "refuse"]),
+                pick(&mut rng, &NAMESPACES),
+                pick(&mut rng, &["off", "warn", "refuse"]),
             );
             site.send_admin_request(
                 "PUT",
@@ -110,7 +110,7 @@ async fn dry_run_matches_real_run() {
             site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
                 .await;
         }
-        let (user, request) = (pick(&mut dice, &users), random_request(&mut dice, &made));
+        let (user, request) = (pick(&mut rng, &users), random_request(&mut rng, &created));
         let about = format!("seed {seed}, round {round}: {request}");
         let before = visible_state(&site).await;
         let foreseen = site
@@ -120,15 +120,15 @@ async fn dry_run_matches_real_run() {
             )
             .await;
         assert_eq!(visible_state(&site).await, before, "{about}");
-        let answer = site.try_release(&user, &request).await;
-        if answer.0 != 200 {
+        let response = site.try_release(&user, &request).await;
+        if response.0 != 200 {
             assert_eq!(visible_state(&site).await, before, "{about}");
         }
-        made.extend(Some(answer.1["release"].clone()).filter(Value::is_u64));
-        seen.insert((answer.0, answer.1["proposal"].is_u64()));
+        created.extend(Some(response.1["release"].clone()).filter(Value::is_u64));
+        seen.insert((response.0, response.1["proposal"].is_u64()));
         assert_eq!(
             strip_generated_ids(foreseen),
-            strip_generated_ids(answer),
+            strip_generated_ids(response),
             "{about}"
         );
     }
@@ -140,20 +140,20 @@ async fn dry_run_matches_real_run() {
         (409, false),
     ];
     assert!(seen.is_superset(&expected.into()), "{seen:?}");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 /// Returns the method and target of a random change to the MCP server, the agent or the prompt `pay`.
-fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
-    let (namespace, version) = (pick(dice, &NAMESPACES), pick(dice, &["1.0.0", "1.0.1", "2.0.0"]));
+fn random_ai_request(rng: &mut StdRng) -> (&'static str, String) {
+    let (namespace, version) = (pick(rng, &NAMESPACES), pick(rng, &["1.0.0", "1.0.1", "2.0.0"]));
     let (kind, text) = (
-        pick(dice, &["mcp", "agent", "prompt"]),
-        pick(dice, &["10.0.0.1", "10.0.0.2"]),
+        pick(rng, &["mcp", "agent", "prompt"]),
+        pick(rng, &["10.0.0.1", "10.0.0.2"]),
     );
     let named = |path| {
         format!("/v3/console/ai/{path}=pay&namespaceId={namespace}&version={version}&withRelease=true")
     };
-    let (verb, target) = match (dice.random_range(0..6), kind) {
+    let (verb, target) = match (rng.random_range(0..6), kind) {
         (0, "mcp") => ("DELETE", named("mcp?mcpName")),
         (0, "agent") => ("DELETE", named("a2a?agentName")),
         (0, _) => ("DELETE", named("prompt?promptKey")),
@@ -169,7 +169,7 @@ fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
         "&propose=true",
         "&atMs=4000000000000",
     ];
-    (verb, target + pick(dice, &routes))
+    (verb, target + pick(rng, &routes))
 }
 
 /// Returns the newest change and the entire visible state of the AI registry. Direct addresses are service instances.
@@ -196,12 +196,12 @@ async fn ai_registry_state(site: &ReleaseFixture) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_dry_run_matches_real_run() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
-    let (site, mut dice) = (ReleaseFixture::open().await, StdRng::seed_from_u64(seed));
+    let (site, mut rng) = (ReleaseFixture::open().await, StdRng::seed_from_u64(seed));
     let users = [
         site.admin.clone(),
-        site.user("rita", "*:*:ai/*", "r").await,
-        site.user("tess", "test:*:ai/pay", "rw").await,
-        site.user("nina", "*:*:ai/*", "rw").await,
+        site.add_user("rita", "*:*:ai/*", "r").await,
+        site.add_user("tess", "test:*:ai/pay", "rw").await,
+        site.add_user("nina", "*:*:ai/*", "rw").await,
     ];
     site.allow_emergencies("nina").await;
     let mut seen = BTreeSet::new();
@@ -209,26 +209,26 @@ async fn ai_registry_dry_run_matches_real_run() {
         if round == ROUNDS / 3 {
             let groups = ["prompt", "mcp-server", "mcp-server-versions", "agent"];
             let rules = json!(groups.map(|group| json!({"groupName": group, "approvals": 1})));
-            let rules = super::form(&[("namespaceId", "prod"), ("rules", &rules.to_string())]);
+            let rules = super::encode_form(&[("namespaceId", "prod"), ("rules", &rules.to_string())]);
             site.send_admin_request("PUT", "/v3/console/rnacos/approvals", &rules)
                 .await;
         }
-        let (user, (verb, target)) = (pick(&mut dice, &users), random_ai_request(&mut dice));
+        let (user, (verb, target)) = (pick(&mut rng, &users), random_ai_request(&mut rng));
         let about = format!("seed {seed}, round {round}: {verb} {target}");
         let before = ai_registry_state(&site).await;
         let foreseen = site.send(&user, verb, &format!("{target}&dryRun=true"), "").await;
         assert_eq!(ai_registry_state(&site).await, before, "{about}");
-        let answer = site.send(&user, verb, &target, "").await;
-        if answer.0 != 200 {
+        let response = site.send(&user, verb, &target, "").await;
+        if response.0 != 200 {
             assert_eq!(ai_registry_state(&site).await, before, "{about}");
         }
-        seen.insert((answer.0, answer.1["proposal"].is_u64()));
+        seen.insert((response.0, response.1["proposal"].is_u64()));
         // A result may contain a timestamp.
         let without_result = |(status, mut data): (u16, Value)| {
             data.as_object_mut().map(|data| data.remove("result"));
             strip_generated_ids((status, data))
         };
-        assert_eq!(without_result(foreseen), without_result(answer), "{about}");
+        assert_eq!(without_result(foreseen), without_result(response), "{about}");
     }
     let expected = [
         (200, false),
@@ -238,5 +238,5 @@ async fn ai_registry_dry_run_matches_real_run() {
         (409, false),
     ];
     assert!(seen.is_superset(&expected.into()), "{seen:?}");
-    site.door.close().await;
+    site.server.close().await;
 }

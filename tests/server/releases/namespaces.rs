@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::{ReleaseFixture, form};
+use super::{ReleaseFixture, encode_form};
 
 const NAMESPACES_PATH: &str = "/v3/console/rnacos/namespaces";
 
 async fn set_namespace_setting(site: &ReleaseFixture, token: &str, name: &str, value: &str) -> u16 {
-    let query = form(&[("namespaceId", "prod"), (name, value)]);
+    let query = encode_form(&[("namespaceId", "prod"), (name, value)]);
     site.send(token, "PUT", &format!("{NAMESPACES_PATH}?{query}"), "")
         .await
         .0
@@ -16,8 +16,8 @@ async fn set_namespace_setting(site: &ReleaseFixture, token: &str, name: &str, v
 #[tokio::test(flavor = "multi_thread")]
 async fn writers_set_expected_differences_and_administrators_set_color() {
     let site = ReleaseFixture::open().await;
-    let writer = site.user("nina", "prod:*:*", "rw").await;
-    let reader = site.user("rita", "prod:g:config/a", "r").await;
+    let writer = site.add_user("nina", "prod:*:*", "rw").await;
+    let reader = site.add_user("rita", "prod:g:config/a", "r").await;
     assert_eq!(
         set_namespace_setting(&site, &writer, "allow", r#"["db.url","db.user"]"#).await,
         200
@@ -51,5 +51,5 @@ async fn writers_set_expected_differences_and_administrators_set_color() {
         site.send(&reader, "GET", NAMESPACES_PATH, "").await,
         (200, expected)
     );
-    site.door.close().await;
+    site.server.close().await;
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{ReleaseFixture, change, merge_json_objects};
+use super::{ReleaseFixture, config_change, merge_json_objects};
 
 const NAMES: [&str; 4] = ["changed", "removed", "new", "tried"];
 
@@ -16,7 +16,7 @@ async fn all_configs(site: &ReleaseFixture) -> Vec<Value> {
 
 fn gray_version_change(name: &str, content: Option<&str>, address: &str) -> Value {
     let rule = json!({"grayName": "v", "grayType": "beta", "grayRuleExp": address});
-    merge_json_objects(change("prod", name, content), rule)
+    merge_json_objects(config_change("prod", name, content), rule)
 }
 
 /// Creates a release with every kind of change. Returns its ID and the previous state.
@@ -24,21 +24,21 @@ async fn release_everything(site: &ReleaseFixture) -> (Value, Vec<Value>) {
     let attributes =
         json!({"type": "yaml", "desc": "ask the shop team", "configTags": "t", "appName": "shop"});
     let first = [
-        merge_json_objects(change("prod", "changed", Some("a: 1")), attributes.clone()),
-        merge_json_objects(change("prod", "removed", Some("b: 1")), attributes),
-        change("prod", "tried", Some("1")),
+        merge_json_objects(config_change("prod", "changed", Some("a: 1")), attributes.clone()),
+        merge_json_objects(config_change("prod", "removed", Some("b: 1")), attributes),
+        config_change("prod", "tried", Some("1")),
         gray_version_change("tried", Some("2"), "10.0.0.1"),
     ];
     site.release(json!({"changes": first})).await;
     let before = all_configs(site).await;
     let changes = [
         merge_json_objects(
-            change("prod", "changed", Some("a: 2")),
+            config_change("prod", "changed", Some("a: 2")),
             json!({"configTags": "u", "schema": "s"}),
         ),
-        change("prod", "changed", Some("a: 3")),
-        change("prod", "removed", None),
-        change("prod", "new", Some("1")),
+        config_change("prod", "changed", Some("a: 3")),
+        config_change("prod", "removed", None),
+        config_change("prod", "new", Some("1")),
         gray_version_change("tried", Some("3"), "10.0.0.2"),
         gray_version_change("changed", Some("a: 4"), "10.0.0.2"),
     ];
@@ -66,14 +66,14 @@ async fn undo_restores_contents_attributes_gray_versions_and_deletions() {
     ] {
         assert_eq!(site.release(json!({"undo": unknown})).await, Value::Null);
     }
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_keeps_later_changes() {
     let site = ReleaseFixture::open().await;
     let (id, mut expected) = release_everything(&site).await;
-    site.release(json!({"changes": [change("prod", "new", Some("mine"))]}))
+    site.release(json!({"changes": [config_change("prod", "new", Some("mine"))]}))
         .await;
     expected[2] = site.config("prod", "new").await;
     let undone = site.release(json!({"undo": {"releases": [id]}})).await;
@@ -85,12 +85,12 @@ async fn undo_keeps_later_changes() {
     assert_eq!(kept, ["new"]);
     assert_eq!(all_configs(&site).await, expected);
     let again = site
-        .release(json!({"changes": [change("prod", "new", Some("again"))]}))
+        .release(json!({"changes": [config_change("prod", "new", Some("again"))]}))
         .await;
     site.release(json!({"undo": {"releases": [id, again["release"]]}}))
         .await;
     assert_eq!(site.config("prod", "new").await[0][0], "again");
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,8 +98,8 @@ async fn undo_requires_permissions_and_emergency_under_approval_rule() {
     let site = ReleaseFixture::open().await;
     let (id, before) = release_everything(&site).await;
     let after = all_configs(&site).await;
-    let partly = site.user("paul", "prod:g:config/changed", "rw").await;
-    let night = site.user("nina", "prod:*:*", "rw").await;
+    let partly = site.add_user("paul", "prod:g:config/changed", "rw").await;
+    let night = site.add_user("nina", "prod:*:*", "rw").await;
     site.allow_emergencies("nina").await;
     let undo = json!({"undo": {"releases": [id]}});
     assert_eq!(site.try_release(&partly, &undo).await.0, 403);
@@ -115,7 +115,7 @@ async fn undo_requires_permissions_and_emergency_under_approval_rule() {
         )
         .await;
     assert_eq!((status, all_configs(&site).await), (200, before));
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -123,7 +123,7 @@ async fn multi_entry_release_is_reverted_completely() {
     let site = ReleaseFixture::open().await;
     let mut id = Value::Null;
     for part in 0..2 {
-        let changes = (0..600).map(|number| change("prod", &format!("c{part}-{number}"), Some("1")));
+        let changes = (0..600).map(|number| config_change("prod", &format!("c{part}-{number}"), Some("1")));
         id = site
             .release(json!({"changes": Vec::from_iter(changes), "partOf": id}))
             .await["release"]
@@ -135,15 +135,15 @@ async fn multi_entry_release_is_reverted_completely() {
         .send_admin_request("GET", "/v3/admin/core/namespace", "namespaceId=prod")
         .await;
     assert_eq!(namespace["configCount"], 0);
-    site.door.close().await;
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repeated_undo_steps_back_and_skips_releases_of_other_users() {
     let site = ReleaseFixture::open().await;
-    let other = site.user("olga", "prod:*:*", "rw").await;
+    let other = site.add_user("olga", "prod:*:*", "rw").await;
     let release =
-        |name, text, reason| json!({"changes": [change("prod", name, Some(text))], "reason": reason});
+        |name, text, reason| json!({"changes": [config_change("prod", name, Some(text))], "reason": reason});
     assert_eq!(
         site.try_release(&other, &release("hers", "1", "first")).await.0,
         200
@@ -155,5 +155,5 @@ async fn repeated_undo_steps_back_and_skips_releases_of_other_users() {
         assert_eq!(site.config("prod", "a").await[0][0], text);
     }
     assert_eq!(site.config("prod", "hers").await[0][0], "1");
-    site.door.close().await;
+    site.server.close().await;
 }

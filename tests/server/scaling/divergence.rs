@@ -79,11 +79,11 @@ async fn diverged_node_is_reported_and_advised_repair_works() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let publish = async |cluster: &Cluster, name: &str| {
         let body = format!("dataId={name}&group=g&content=c");
-        let answer = call(cluster.http_addresses()[0], "POST", "/v1/cs/configs", &body).await;
-        assert_eq!(answer, (200, "true".to_owned()));
+        let response = call(cluster.http_addresses()[0], "POST", "/v1/cs/configs", &body).await;
+        assert_eq!(response, (200, "true".to_owned()));
     };
     publish(&cluster, "kept").await;
-    let stopped = cluster.take(3).stop_keeping_data().await;
+    let stopped = cluster.take_node(3).stop_keeping_data().await;
     let (state, aside) = (
         stopped.data_dir().join("state"),
         stopped.data_dir().join("earlier"),
@@ -92,7 +92,7 @@ async fn diverged_node_is_reported_and_advised_repair_works() {
     publish(&cluster, SKIPPED_DATA_ID).await;
     cluster.add(stopped.try_start().await.expect("it starts"));
     cluster.wait_until_applied().await;
-    let stopped = cluster.take(3).stop_keeping_data().await;
+    let stopped = cluster.take_node(3).stop_keeping_data().await;
     // The state is rolled back to an earlier one, as after a crash. The missing rows are reapplied from the log.
     std::fs::remove_dir_all(&state).expect("removes");
     std::fs::rename(&aside, &state).expect("renames");
@@ -125,7 +125,7 @@ async fn diverged_node_is_reported_and_advised_repair_works() {
         assert_eq!(status, if place == 2 { 503 } else { 200 }, "node {}", place + 1);
     }
 
-    cluster.take(3).stop().await;
+    cluster.take_node(3).stop().await;
     cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
     cluster.join(3).await;
     cluster.wait_for_voters(&[1, 2, 3]).await;

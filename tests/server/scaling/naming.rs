@@ -32,8 +32,8 @@ async fn instance_ips(address: SocketAddr, service: usize) -> Option<Vec<String>
     if status == 503 {
         return None;
     }
-    let answer: serde_json::Value = serde_json::from_str(&body).expect("JSON");
-    let hosts = answer["hosts"].as_array().expect("hosts");
+    let response: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+    let hosts = response["hosts"].as_array().expect("hosts");
     let ip = |host: &serde_json::Value| host["ip"].as_str().expect("an address").to_owned();
     Some(hosts.iter().map(ip).collect())
 }
@@ -80,7 +80,7 @@ async fn restarted_node_lists_everything_or_reports_not_ready() {
     for node in &http {
         wait_until_listed(*node, &["10.0.0.1"]).await;
     }
-    let stopped = cluster.take(2).stop_keeping_data().await;
+    let stopped = cluster.take_node(2).stop_keeping_data().await;
     for node in cluster.http_addresses() {
         wait_until_listed(node, &["10.0.0.1"]).await;
     }
@@ -101,17 +101,17 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
     register(http[0], "10.0.0.1").await;
     wait_until_listed(http[2], &["10.0.0.1"]).await;
     let _others = (
-        cluster.take(1).stop_keeping_data().await,
-        cluster.take(2).stop_keeping_data().await,
+        cluster.take_node(1).stop_keeping_data().await,
+        cluster.take_node(2).stop_keeping_data().await,
     );
     register(http[2], "10.0.0.3").await;
     wait_until_listed(http[2], &["10.0.0.1", "10.0.0.3"]).await;
     for service in 0..SERVICE_COUNT {
         for ip in ["10.0.0.1", "10.0.0.3"] {
             let target = format!("/v1/ns/instance/beat?serviceName=s{service}&ip={ip}&port=80");
-            let (status, answer) = call(http[2], "PUT", &target, "").await;
-            let answer: serde_json::Value = serde_json::from_str(&answer).expect("JSON");
-            assert_eq!((status, &answer["code"]), (200, &10_200.into()), "{ip}");
+            let (status, response) = call(http[2], "PUT", &target, "").await;
+            let response: serde_json::Value = serde_json::from_str(&response).expect("JSON");
+            assert_eq!((status, &response["code"]), (200, &10_200.into()), "{ip}");
         }
     }
     cluster.stop().await;
@@ -141,9 +141,9 @@ async fn node_started_without_majority_accepts_clients() {
     assert_eq!(config.await.0, 200);
     register(cluster.http_addresses()[1], "10.0.0.1").await;
     cluster.wait_until_applied().await;
-    let stopped = cluster.take(2).stop_keeping_data().await;
-    cluster.take(1).stop().await;
-    cluster.take(3).stop().await;
+    let stopped = cluster.take_node(2).stop_keeping_data().await;
+    cluster.take_node(1).stop().await;
+    cluster.take_node(3).stop().await;
 
     let node = stopped.try_start().await.expect("it starts");
     // The other nodes stay down, so a node that waited for a leader would never accept the client.
@@ -157,12 +157,12 @@ async fn node_started_without_majority_accepts_clients() {
     assert_eq!(registered.codes(), (200, 0));
     for name in ["c", "unheard-of"] {
         let query = format!(r#"{{"dataId":"{name}","group":"g","tenant":""}}"#);
-        let answer = client
+        let response = client
             .call_with_type("ConfigQueryRequest", query.as_bytes())
             .await
             .expect_response();
-        let kind = answer.type_name().to_owned();
-        let reported = (&*kind, CallOutcome::Answer(answer).codes());
+        let kind = response.type_name().to_owned();
+        let reported = (&*kind, CallOutcome::Response(response).codes());
         // On a slow machine the query can arrive so late that the node already returns old configs.
         let old = name == "c" && reported == ("ConfigQueryResponse", (200, 0));
         assert!(

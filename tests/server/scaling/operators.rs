@@ -29,11 +29,11 @@ pub(super) async fn wait_for_response(
     is_right: impl Fn(&Value) -> bool,
 ) -> Value {
     wait_until(&format!("{target} at {address}"), async || {
-        let answer = get(address, target).await;
-        if is_right(&answer) {
-            Ok(answer)
+        let response = get(address, target).await;
+        if is_right(&response) {
+            Ok(response)
         } else {
-            Err(answer)
+            Err(response)
         }
     })
     .await
@@ -127,7 +127,7 @@ async fn any_node_lists_cluster_wide_listeners() {
     );
     let reported = get(http[0], &own(of_address)).await;
     assert_eq!(reported["lisentersGroupkeyStatus"], json!({}));
-    cluster.take(3).stop_keeping_data().await;
+    cluster.take_node(3).stop_keeping_data().await;
     let reported = get(http[1], of_config).await;
     assert_eq!(
         reported,
@@ -184,7 +184,7 @@ async fn any_node_reports_and_rebalances_client_distribution() {
     }
     assert_eq!(moved, 7);
 
-    let _gone = cluster.take(3).stop_keeping_data().await;
+    let _gone = cluster.take_node(3).stop_keeping_data().await;
     let reported = get(http[0], "/v2/core/loader/cluster").await;
     assert_eq!(
         (&reported["metricsCount"], &reported["completed"]),
@@ -210,13 +210,13 @@ async fn any_node_reports_client_caches() {
             let push = stream.next().await.expect("the stream stands");
             assert_eq!(push.type_name(), "ClientConfigMetricRequest");
             let question = body_of(&push);
-            let answer = json!({
+            let response = json!({
                 "resultCode": 200,
                 "requestId": question["requestId"],
                 "metrics": {"app-1": {"listenConfigSize": "2"}},
             });
-            let answer = serde_json::to_vec(&answer).expect("JSON");
-            stream.send_with_type("ClientConfigMetricResponse", &answer).await;
+            let response = serde_json::to_vec(&response).expect("JSON");
+            stream.send_with_type("ClientConfigMetricResponse", &response).await;
             asked.push(question["metricsKeys"].clone());
         }
         (asked, stream)
@@ -282,7 +282,7 @@ async fn switches_apply_cluster_wide_or_per_node() {
     for (node, here) in http.iter().zip([true, true, false]) {
         wait_for_response(*node, switches, is(6_000, here)).await;
     }
-    let stopped = cluster.take(3).stop_keeping_data().await;
+    let stopped = cluster.take_node(3).stop_keeping_data().await;
     let back = stopped.try_start().await.expect("it starts");
     let address = back.server().http_address();
     cluster.add(back);

@@ -12,8 +12,8 @@ async fn linearizable_reads_are_rejected_without_majority() {
     let published = call(http, "POST", "/v2/cs/config", "dataId=c&groupName=g&content=x");
     assert_eq!(published.await.0, 200);
     cluster.wait_until_applied().await;
-    cluster.take(2).stop().await;
-    cluster.take(3).stop().await;
+    cluster.take_node(2).stop().await;
+    cluster.take_node(3).stop().await;
 
     let check = async |target: &str| {
         assert_eq!(call(http, "GET", target, "").await.0, 200, "{target}");

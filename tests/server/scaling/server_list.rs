@@ -12,25 +12,25 @@ async fn start(mut node: Node, client_address: Option<&'static str>) -> RunningN
     node.try_start().await.expect("the node starts")
 }
 
-async fn list(node: &RunningNode) -> (u16, String) {
+async fn get_server_list(node: &RunningNode) -> (u16, String) {
     let mut socket = TcpStream::connect(node.server().http_address())
         .await
         .expect("a connection");
     let request = b"GET /nacos/serverlist?namespace=dev HTTP/1.1\r\nhost: x\r\n\r\n";
     socket.write_all(request).await.expect("it is sent");
-    let answer = read_response(&mut socket).await;
-    (answer.status, answer.body)
+    let response = read_response(&mut socket).await;
+    (response.status, response.body)
 }
 
 async fn wait_for_server_list(node: &RunningNode, expected: &str) {
-    wait_until(expected, async || list(node).await == (200, expected.to_owned())).await;
+    wait_until(expected, async || get_server_list(node).await == (200, expected.to_owned())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_are_listed_until_removed() {
     let mut cluster = Cluster::start_with_voters(1, Default::default()).await;
-    assert_eq!(list(cluster.node(1)).await.0, 404);
-    let first = cluster.take(1).stop_keeping_data().await;
+    assert_eq!(get_server_list(cluster.node(1)).await.0, 404);
+    let first = cluster.take_node(1).stop_keeping_data().await;
     cluster.add(start(first, Some("a:1")).await);
     wait_for_server_list(cluster.node(1), "a:1\n").await;
     for (id, address) in [(2, "b:2"), (3, "c:3")] {
@@ -42,9 +42,9 @@ async fn members_are_listed_until_removed() {
     }
 
     // Node 2 learns the address of the stopped node 3 from node 1, which learns node 2's new address.
-    cluster.take(3).stop().await;
-    let second = cluster.take(2).stop_keeping_data().await;
-    assert_eq!(list(cluster.node(1)).await, (200, "a:1\nb:2\nc:3\n".to_owned()));
+    cluster.take_node(3).stop().await;
+    let second = cluster.take_node(2).stop_keeping_data().await;
+    assert_eq!(get_server_list(cluster.node(1)).await, (200, "a:1\nb:2\nc:3\n".to_owned()));
     cluster.add(start(second, Some("d:4")).await);
     for id in 1..=2 {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\nc:3\n").await;
@@ -55,9 +55,9 @@ async fn members_are_listed_until_removed() {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\n").await;
     }
 
-    cluster.take(2).stop().await;
-    let first = cluster.take(1).stop_keeping_data().await;
+    cluster.take_node(2).stop().await;
+    let first = cluster.take_node(1).stop_keeping_data().await;
     cluster.add(start(first, Some("a:1")).await);
-    assert_eq!(list(cluster.node(1)).await.0, 503, "it knows only itself");
+    assert_eq!(get_server_list(cluster.node(1)).await.0, 503, "it knows only itself");
     cluster.stop().await;
 }

@@ -59,11 +59,11 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
         "GET /nacos/v2/console/health/readiness HTTP/1.1\r\nhost: x\r\nuser-agent: {program}\r\nconnection: close\r\n\r\n"
     );
     socket.write_all(request.as_bytes()).await.expect("it is sent");
-    let mut answer = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut answer))
+    let mut response = String::new();
+    with_timeout("an answer", socket.read_to_string(&mut response))
         .await
         .expect("an answer");
-    let status = answer.split_whitespace().nth(1).expect("a status");
+    let status = response.split_whitespace().nth(1).expect("a status");
     status.parse().expect("a number")
 }
 
@@ -83,8 +83,8 @@ async fn readiness_waits_for_registry_after_full_restart() {
     })
     .await;
     let nodes = [
-        cluster.take(1).stop_keeping_data().await,
-        cluster.take(2).stop_keeping_data().await,
+        cluster.take_node(1).stop_keeping_data().await,
+        cluster.take_node(2).stop_keeping_data().await,
     ];
     for node in &nodes {
         cluster.add(node.try_start().await.expect("it starts again"));
@@ -105,7 +105,7 @@ async fn restarted_member_reports_starting_instead_of_not_found() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     write(cluster.http_addresses()[0], "before").await;
     cluster.wait_until_applied().await;
-    let behind = cluster.take(3).stop_keeping_data().await;
+    let behind = cluster.take_node(3).stop_keeping_data().await;
     write(cluster.http_addresses()[0], "meanwhile").await;
     let back = behind.try_start().await.expect("it starts again");
     assert_never_reports_not_found(back.server().http_address(), "meanwhile").await;
@@ -129,7 +129,7 @@ async fn leaderless_node_serves_local_data_and_never_reports_not_found() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     write(cluster.http_addresses()[0], "before").await;
     cluster.wait_until_applied().await;
-    let last = cluster.take(3).stop_keeping_data().await;
+    let last = cluster.take_node(3).stop_keeping_data().await;
     cluster.stop().await;
     let alone = last.try_start().await.expect("it starts again");
     let http = alone.server().http_address();

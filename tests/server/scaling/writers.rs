@@ -23,13 +23,13 @@ enum WriteOutcome {
 
 /// The running writers.
 pub(crate) struct Writers {
-    shared: Arc<Shared>,
+    shared: Arc<WriterState>,
     tasks: Vec<JoinHandle<(String, Vec<WriteOutcome>)>>,
     /// Number of acknowledged writes of each writer.
     done: Vec<watch::Receiver<usize>>,
 }
 
-struct Shared {
+struct WriterState {
     addresses: Mutex<Vec<SocketAddr>>,
     stop: watch::Sender<bool>,
 }
@@ -37,7 +37,7 @@ struct Shared {
 impl Writers {
     pub(crate) fn start(count: usize, addresses: Vec<SocketAddr>) -> Writers {
         let (stop, _) = watch::channel(false);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(WriterState {
             addresses: Mutex::new(addresses),
             stop,
         });
@@ -113,7 +113,7 @@ impl WriteHistory {
 }
 
 async fn write(
-    shared: Arc<Shared>,
+    shared: Arc<WriterState>,
     number: usize,
     done: watch::Sender<usize>,
 ) -> (String, Vec<WriteOutcome>) {
@@ -149,20 +149,20 @@ async fn publish(address: SocketAddr, key: &str, content: &str) -> WriteOutcome 
         Ok((504, _)) => WriteOutcome::Unknown,
         Ok((status, body)) => panic!("publish: {status} {body}"),
         Err(TransportFailure::BeforeSending) => WriteOutcome::NotDone,
-        Err(TransportFailure::Afterwards) => WriteOutcome::Unknown,
+        Err(TransportFailure::AfterSending) => WriteOutcome::Unknown,
     }
 }
 
 #[derive(Debug)]
 pub(crate) enum TransportFailure {
     BeforeSending,
-    Afterwards,
+    AfterSending,
 }
 
 /// Like [`request`], with a target below `/nacos`. The node must be running.
 pub(crate) async fn call(address: SocketAddr, method: &str, target: &str, form: &str) -> (u16, String) {
-    let answer = request(address, method, &format!("/nacos{target}"), form).await;
-    answer.unwrap_or_else(|lost| panic!("{method} {target} at {address}: {lost:?}"))
+    let response = request(address, method, &format!("/nacos{target}"), form).await;
+    response.unwrap_or_else(|lost| panic!("{method} {target} at {address}: {lost:?}"))
 }
 
 /// Sends one request on a new connection. Returns status and body.
@@ -183,18 +183,18 @@ pub(crate) async fn request(
     socket
         .write_all(request.as_bytes())
         .await
-        .map_err(|_| TransportFailure::Afterwards)?;
+        .map_err(|_| TransportFailure::AfterSending)?;
     let mut bytes = Vec::new();
     socket
         .read_to_end(&mut bytes)
         .await
-        .map_err(|_| TransportFailure::Afterwards)?;
-    let text = String::from_utf8(bytes).map_err(|_| TransportFailure::Afterwards)?;
-    let (head, body) = text.split_once("\r\n\r\n").ok_or(TransportFailure::Afterwards)?;
+        .map_err(|_| TransportFailure::AfterSending)?;
+    let text = String::from_utf8(bytes).map_err(|_| TransportFailure::AfterSending)?;
+    let (head, body) = text.split_once("\r\n\r\n").ok_or(TransportFailure::AfterSending)?;
     let status = head
         .split(' ')
         .nth(1)
         .and_then(|status| status.parse().ok())
-        .ok_or(TransportFailure::Afterwards)?;
+        .ok_or(TransportFailure::AfterSending)?;
     Ok((status, body.to_owned()))
 }

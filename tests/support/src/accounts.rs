@@ -28,11 +28,11 @@ pub async fn server_with_auth_in_dir(dir: Arc<TempDir>) -> TestServer {
 /// Waits until the administrator from the settings can log in, and returns the token.
 pub async fn admin_token(server: &TestServer) -> String {
     wait_until("the administrator can log in", async || {
-        let answer = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
-        let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
+        let response = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
+        let body: Value = serde_json::from_str(&response.body).unwrap_or_default();
         match body["accessToken"].as_str() {
             Some(token) if body["globalAdmin"] == true => Ok(token.to_owned()),
-            _ => Err(answer),
+            _ => Err(response),
         }
     })
     .await
@@ -43,8 +43,8 @@ pub fn login_form(user: &str) -> String {
 }
 
 pub async fn token(server: &TestServer, user: &str) -> String {
-    let answer = server.post("/nacos/v1/auth/login", &login_form(user)).await;
-    let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
+    let response = server.post("/nacos/v1/auth/login", &login_form(user)).await;
+    let body: Value = serde_json::from_str(&response.body).expect("a welcome");
     assert_eq!(body["username"], user);
     body["accessToken"].as_str().expect("a token").to_owned()
 }

@@ -38,10 +38,10 @@ impl CertificateAuthority {
 #[derive(Clone, Copy, Default)]
 pub struct CertificateSpec<'a> {
     /// The issuer; `None` for a self-signed certificate.
-    pub by: Option<&'a CertificateAuthority>,
+    pub issuer: Option<&'a CertificateAuthority>,
     pub for_servers_only: bool,
     /// Days from today until expiry; the validity starts 100 days before that. `None` for a long-lived certificate.
-    pub ends_in_days: Option<i64>,
+    pub expires_in_days: Option<i64>,
 }
 
 /// Files with a certificate and its key.
@@ -103,7 +103,7 @@ fn generate_certificate(
             .extended_key_usages
             .push(ExtendedKeyUsagePurpose::ClientAuth);
     }
-    if let Some(days) = order.ends_in_days {
+    if let Some(days) = order.expires_in_days {
         let since_1970 = std::time::UNIX_EPOCH.elapsed().expect("a time after 1970");
         let today = date_time_ymd(1970, 1, 1) + since_1970;
         about.not_before = today - 100 * DAY;
@@ -112,11 +112,11 @@ fn generate_certificate(
             Err(_) => today - u32::try_from(-days).expect("some days") * DAY,
         };
     }
-    let made = match order.by {
+    let created = match order.issuer {
         Some(authority) => about.signed_by(key, &authority.issuer),
         None => about.self_signed(key),
     };
-    made.expect("a certificate")
+    created.expect("a certificate")
 }
 
 fn certificate_params(name: &str, hosts: &[&str]) -> CertificateParams {

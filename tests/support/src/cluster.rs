@@ -31,7 +31,7 @@ pub fn small_log_tuning() -> Tuning {
 /// A node that is not running: its data directory and its parameters.
 pub struct Node {
     id: u64,
-    folder: Arc<TempDir>,
+    dir: Arc<TempDir>,
     join: Option<String>,
     /// Port for gRPC.
     port: u16,
@@ -39,7 +39,7 @@ pub struct Node {
     pub wrong_port: Option<u16>,
     tuning: Tuning,
     /// The node's `RNACOS_FEATURE_LEVEL_MAX`.
-    pub held: Option<u32>,
+    pub feature_level_max: Option<u32>,
     /// The node's `RNACOS_CLIENT_ADDR`.
     pub client_address: Option<&'static str>,
     last: Index,
@@ -49,12 +49,12 @@ impl Node {
     pub fn fresh(id: u64) -> Node {
         Node {
             id,
-            folder: Arc::new(tempfile::tempdir().expect("a folder")),
+            dir: Arc::new(tempfile::tempdir().expect("a folder")),
             join: None,
             port: ports::free(),
             wrong_port: None,
             tuning: Tuning::default(),
-            held: None,
+            feature_level_max: None,
             client_address: None,
             last: Index(0),
         }
@@ -86,7 +86,7 @@ impl Node {
     }
 
     pub fn data_dir(&self) -> &Path {
-        self.folder.path()
+        self.dir.path()
     }
 
     /// Last index of the log when the node was stopped.
@@ -96,7 +96,7 @@ impl Node {
 
     pub async fn try_start(&self) -> anyhow::Result<RunningNode> {
         let (id, port) = (self.id.to_string(), self.port.to_string());
-        let dir = self.folder.path().display().to_string();
+        let dir = self.dir.path().display().to_string();
         let address = format!("127.0.0.1:{}", self.wrong_port.unwrap_or(self.port));
         let mut settings = vec![
             ("RNACOS_DATA_DIR", dir.as_str()),
@@ -111,7 +111,7 @@ impl Node {
             settings.push(("RNACOS_RAFT_JOIN_ADDR", join.as_str()));
         }
         settings.extend(self.client_address.map(|address| ("RNACOS_CLIENT_ADDR", address)));
-        let held = self.held.map(|level| level.to_string());
+        let held = self.feature_level_max.map(|level| level.to_string());
         if let Some(level) = &held {
             settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));
         }
@@ -119,7 +119,7 @@ impl Node {
         let server = with_timeout("the node starts", Server::start_tuned(settings, self.tuning)).await?;
         Ok(RunningNode {
             node: Node {
-                folder: self.folder.clone(),
+                dir: self.dir.clone(),
                 join: self.join.clone(),
                 port: server.grpc_address().port(),
                 ..*self
@@ -167,7 +167,7 @@ impl RunningNode {
     }
 
     /// Waits until the status satisfies a condition.
-    pub async fn wait(&self, what: &str, is_it: impl Fn(&NodeStatus) -> bool) -> Arc<NodeStatus> {
+    pub async fn wait_for_status(&self, what: &str, is_it: impl Fn(&NodeStatus) -> bool) -> Arc<NodeStatus> {
         let mut changes = self.server.consensus().status_changes();
         let found = tokio::time::timeout(TEST_TIMEOUT, changes.wait_for(|status| is_it(status))).await;
         match found {
@@ -217,7 +217,7 @@ impl Cluster {
         self.nodes.push(node);
     }
 
-    pub fn take(&mut self, id: u64) -> RunningNode {
+    pub fn take_node(&mut self, id: u64) -> RunningNode {
         let place = self
             .nodes
             .iter()
@@ -251,7 +251,7 @@ impl Cluster {
     /// Returns the leader's ID. Waits until there is a leader among the running nodes.
     pub async fn leader(&self) -> u64 {
         let status = self.nodes[0]
-            .wait("hear of a leader", |status| {
+            .wait_for_status("hear of a leader", |status| {
                 status
                     .leader()
                     .is_some_and(|leader| self.nodes.iter().any(|node| node.node.id == leader.0))
@@ -259,7 +259,7 @@ impl Cluster {
             .await;
         let leader = status.leader().expect("a leader");
         self.node(leader.0)
-            .wait("lead", |now| now.leads() || now.raft.term > status.raft.term)
+            .wait_for_status("lead", |now| now.leads() || now.raft.term > status.raft.term)
             .await;
         leader.0
     }
@@ -268,7 +268,7 @@ impl Cluster {
     pub async fn wait_for_voters(&self, ids: &[u64]) {
         let ids: Vec<NodeId> = ids.iter().copied().map(NodeId).collect();
         for node in &self.nodes {
-            node.wait(&format!("count {ids:?} as the voters"), |status| {
+            node.wait_for_status(&format!("count {ids:?} as the voters"), |status| {
                 let configuration = &status.raft.configuration;
                 !configuration.is_joint()
                     && configuration.voters.iter().eq(&ids)
@@ -281,7 +281,7 @@ impl Cluster {
     /// Waits until every node knows the addresses of all others.
     pub async fn wait_for_addresses(&self) {
         for node in &self.nodes {
-            node.wait("learn the new addresses", |status| {
+            node.wait_for_status("learn the new addresses", |status| {
                 self.nodes.iter().all(|other| {
                     let member = status.raft.configuration.members.get(&NodeId(other.node.id));
                     member.is_some_and(|member| member.address == other.peer_address())
@@ -303,7 +303,7 @@ impl Cluster {
             let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
             let applied = node.server.consensus().wait_applied(end, deadline).await;
             applied.unwrap_or_else(|error| panic!("node {} did not apply {end:?}: {error}", node.node.id));
-            node.wait("hear of a leader", |status| status.leader().is_some())
+            node.wait_for_status("hear of a leader", |status| status.leader().is_some())
                 .await;
         }
     }
@@ -341,7 +341,7 @@ impl Cluster {
 
     pub async fn run_action_expecting_rejection(&self, action: ClusterAction) -> String {
         match self.run_action(action.clone()).await {
-            Err(Failure::NotDone(reported)) => reported,
+            Err(Failure::Failed(reported)) => reported,
             other => panic!("{action:?}: {other:?}"),
         }
     }

@@ -45,12 +45,12 @@ impl MockEntry {
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct DirectoryState {
     entries: Mutex<Vec<MockEntry>>,
     binds: AtomicUsize,
     searches: AtomicUsize,
-    under_way: AtomicUsize,
-    under_way_max: AtomicUsize,
+    in_flight: AtomicUsize,
+    in_flight_max: AtomicUsize,
     /// Whether the directory accepts requests without ever responding.
     hangs: AtomicBool,
 }
@@ -59,7 +59,7 @@ struct Shared {
 #[derive(Debug)]
 pub struct MockDirectory {
     pub address: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Arc<DirectoryState>,
     connections: JoinSet<()>,
 }
 
@@ -72,7 +72,7 @@ impl MockDirectory {
     pub async fn start_at_address(address: SocketAddr, entries: &[MockEntry]) -> MockDirectory {
         let listener = TcpListener::bind(address).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(DirectoryState::default());
         let account = MockEntry::new(BIND_DN, PASSWORD, &[]);
         shared
             .entries
@@ -118,13 +118,13 @@ impl MockDirectory {
 
     /// The peak number of concurrent connections.
     pub fn peak_connections(&self) -> usize {
-        self.shared.under_way_max.load(SeqCst)
+        self.shared.in_flight_max.load(SeqCst)
     }
 }
 
-async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
-    let open = shared.under_way.fetch_add(1, SeqCst) + 1;
-    shared.under_way_max.fetch_max(open, SeqCst);
+async fn serve(mut socket: TcpStream, shared: &DirectoryState) -> std::io::Result<()> {
+    let open = shared.in_flight.fetch_add(1, SeqCst) + 1;
+    shared.in_flight_max.fetch_max(open, SeqCst);
     let mut buffer = Vec::new();
     let ended = loop {
         while let Some((_, message, rest)) = split_element(&buffer) {
@@ -135,31 +135,31 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
             }
             let (_, id, operation) = split_element(&message).expect("an id");
             let (kind, content, _) = split_element(operation).expect("an operation");
-            let answers = match kind {
+            let responses = match kind {
                 0x60 => vec![bind(content, shared)],
                 0x63 => search(content, shared),
                 _ => Vec::new(),
             };
-            for answer in answers {
-                let message = [tlv(0x02, id), answer].concat();
-                socket.write_all(&tlv(0x30, &message)).await?;
+            for response in responses {
+                let message = [encode_tlv(0x02, id), response].concat();
+                socket.write_all(&encode_tlv(0x30, &message)).await?;
             }
         }
         if socket.read_buf(&mut buffer).await? == 0 {
             break Ok(());
         }
     };
-    shared.under_way.fetch_sub(1, SeqCst);
+    shared.in_flight.fetch_sub(1, SeqCst);
     ended
 }
 
-fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
+fn bind(request: &[u8], shared: &DirectoryState) -> Vec<u8> {
     shared.binds.fetch_add(1, SeqCst);
     let fields = split_elements(request);
     let (dn, password) = (decode_string(fields[1].1), decode_string(fields[2].1));
     let entries = shared.entries.lock().unwrap();
-    let is_right = |entry: &MockEntry| entry.dn == dn && entry.password == password;
-    let code = if password.is_empty() || entries.iter().any(is_right) {
+    let is_correct = |entry: &MockEntry| entry.dn == dn && entry.password == password;
+    let code = if password.is_empty() || entries.iter().any(is_correct) {
         0
     } else if entries
         .iter()
@@ -172,7 +172,7 @@ fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
     encode_result(0x61, code)
 }
 
-fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
+fn search(request: &[u8], shared: &DirectoryState) -> Vec<Vec<u8>> {
     shared.searches.fetch_add(1, SeqCst);
     let fields = split_elements(request);
     let (base, scope, limit) = (
@@ -192,14 +192,14 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
     let found = entries
         .iter()
         .filter(is_there)
-        .filter(|entry| matches(fields[6], entry, &entries));
+        .filter(|entry| matches_filter(fields[6], entry, &entries));
     let found: Vec<&MockEntry> = found.collect();
     let shown = if limit == 0 {
         found.len()
     } else {
         limit.min(found.len())
     };
-    let mut answers: Vec<_> = found[..shown]
+    let mut responses: Vec<_> = found[..shown]
         .iter()
         .map(|entry| encode_entry(entry, &wanted))
         .collect();
@@ -212,8 +212,8 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
         (false, true) => 32,
         _ => 0,
     };
-    answers.push(encode_result(0x65, code));
-    answers
+    responses.push(encode_result(0x65, code));
+    responses
 }
 
 fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
@@ -222,18 +222,18 @@ fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
     let attributes = names.into_iter().filter(is_wanted).map(|name| {
         let values: Vec<u8> = entry
             .values(name)
-            .flat_map(|value| tlv(0x04, value.as_bytes()))
+            .flat_map(|value| encode_tlv(0x04, value.as_bytes()))
             .collect();
-        tlv(0x30, &[tlv(0x04, name.as_bytes()), tlv(0x31, &values)].concat())
+        encode_tlv(0x30, &[encode_tlv(0x04, name.as_bytes()), encode_tlv(0x31, &values)].concat())
     });
     let attributes: Vec<u8> = attributes.flatten().collect();
-    tlv(
+    encode_tlv(
         0x64,
-        &[tlv(0x04, entry.dn.as_bytes()), tlv(0x30, &attributes)].concat(),
+        &[encode_tlv(0x04, entry.dn.as_bytes()), encode_tlv(0x30, &attributes)].concat(),
     )
 }
 
-fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -> bool {
+fn matches_filter((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -> bool {
     let is_value = |name: &str, wanted: &str| {
         let wanted = wanted.to_lowercase();
         entry.values(name).any(|value| value.to_lowercase() == wanted)
@@ -241,10 +241,10 @@ fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -
     match kind {
         0xa0 => split_elements(content)
             .into_iter()
-            .all(|inner| matches(inner, entry, all)),
+            .all(|inner| matches_filter(inner, entry, all)),
         0xa1 => split_elements(content)
             .into_iter()
-            .any(|inner| matches(inner, entry, all)),
+            .any(|inner| matches_filter(inner, entry, all)),
         0xa3 => {
             let fields = split_elements(content);
             is_value(&decode_string(fields[0].1), &decode_string(fields[1].1))
@@ -281,9 +281,9 @@ fn has_member(group: &MockEntry, member: &str, all: &[MockEntry], steps: u8) -> 
 }
 
 fn encode_result(kind: u8, code: u8) -> Vec<u8> {
-    tlv(
+    encode_tlv(
         kind,
-        &[tlv(0x0a, &[code]), tlv(0x04, b""), tlv(0x04, b"")].concat(),
+        &[encode_tlv(0x0a, &[code]), encode_tlv(0x04, b""), encode_tlv(0x04, b"")].concat(),
     )
 }
 
@@ -298,7 +298,7 @@ fn decode_number(bytes: &[u8]) -> usize {
 }
 
 /// Encodes a BER element: tag, length, value.
-fn tlv(kind: u8, value: &[u8]) -> Vec<u8> {
+fn encode_tlv(kind: u8, value: &[u8]) -> Vec<u8> {
     let length = u32::try_from(value.len()).expect("a short value").to_be_bytes();
     [&[kind, 0x84][..], &length, value].concat()
 }

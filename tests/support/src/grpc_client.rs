@@ -29,7 +29,7 @@ pub struct Client {
 #[derive(Debug)]
 pub enum CallOutcome {
     /// A response with the gRPC status OK.
-    Answer(Payload),
+    Response(Payload),
     /// Another gRPC status with its message.
     Status(String, String),
     /// The stream was reset, or the connection was lost.
@@ -39,7 +39,7 @@ pub enum CallOutcome {
 impl CallOutcome {
     pub fn expect_response(self) -> Payload {
         match self {
-            CallOutcome::Answer(payload) => payload,
+            CallOutcome::Response(payload) => payload,
             other => panic!("no answer: {other:?}"),
         }
     }
@@ -90,7 +90,7 @@ impl Client {
     pub async fn register_connection(self) -> (Client, Stream, String) {
         let mut client = self;
         let id = client.server_check().await;
-        let mut stream = client.stream().await;
+        let mut stream = client.open_stream().await;
         stream.send(&setup_request()).await;
         assert_eq!(client.health_check().await.codes(), (200, 0));
         (client, stream, id)
@@ -108,7 +108,7 @@ impl Client {
             client.call(&ServerCheckRequest::default()).await.codes().0 != 300
         })
         .await;
-        let mut stream = client.stream().await;
+        let mut stream = client.open_stream().await;
         let setup = nacos::request_frame(setup, &[], ip);
         stream.send_raw(setup).await.expect("the stream takes it");
         assert_eq!(client.health_check().await.codes(), (200, 0));
@@ -117,14 +117,14 @@ impl Client {
 
     /// Sends a `ServerCheckRequest` and returns the connection ID.
     pub async fn server_check(&mut self) -> String {
-        let answer = self.call(&ServerCheckRequest::default()).await.expect_response();
+        let response = self.call(&ServerCheckRequest::default()).await.expect_response();
         assert_eq!(
-            answer.type_name(),
+            response.type_name(),
             ServerCheckResponse::TYPE,
             "{:?}",
-            json(&answer)
+            json(&response)
         );
-        let check: ServerCheckResponse<'_> = answer.read().expect("an answer");
+        let check: ServerCheckResponse<'_> = response.read().expect("an answer");
         assert!(check.success && check.support_ability_negotiation);
         check.connection_id.into_owned()
     }
@@ -183,7 +183,7 @@ impl Client {
         let trailers = body.trailers().await?.expect("trailers");
         assert_eq!(trailers["grpc-status"], "0");
         let frame = decoder.next_frame().expect("a frame").expect("an answer");
-        Ok(CallOutcome::Answer(
+        Ok(CallOutcome::Response(
             Payload::decode(frame.message).expect("a payload"),
         ))
     }
@@ -204,13 +204,13 @@ impl Client {
     }
 
     /// Opens the bidirectional stream.
-    pub async fn stream(&mut self) -> Stream {
-        with_timeout("a stream", self.try_stream())
+    pub async fn open_stream(&mut self) -> Stream {
+        with_timeout("a stream", self.try_open_stream())
             .await
             .expect("a stream")
     }
 
-    pub async fn try_stream(&mut self) -> Result<Stream, String> {
+    pub async fn try_open_stream(&mut self) -> Result<Stream, String> {
         let started = self.send_headers("/BiRequestStream/requestBiStream", &[]).await;
         let (response, out) = started.map_err(|error| error.to_string())?;
         let (head, body) = response.await.map_err(|error| error.to_string())?.into_parts();

@@ -13,7 +13,7 @@ use crate::wait::with_timeout;
 /// A server with its own data directory.
 pub struct Node {
     server: Server,
-    _folder: TempDir,
+    _dir: TempDir,
 }
 
 impl Node {
@@ -28,7 +28,7 @@ impl Node {
         let server = with_timeout("the server starts", Server::start(settings.expect("settings"))).await;
         Node {
             server: server.expect("a server"),
-            _folder: directory,
+            _dir: directory,
         }
     }
 

@@ -120,8 +120,8 @@ impl Node {
     /// Waits until the server reports that it has caught up with a leader.
     pub fn wait_until_ready(&self) {
         wait_until_blocking(&format!("{} is ready", self.http), || {
-            let answer = self.try_send_request("", "GET", "/nacos/v2/console/health/readiness");
-            answer.is_some_and(|answer| answer.status == 200)
+            let response = self.try_send_request("", "GET", "/nacos/v2/console/health/readiness");
+            response.is_some_and(|response| response.status == 200)
         });
     }
 
@@ -147,19 +147,19 @@ impl Node {
              content-length: 0\r\n\r\n"
         );
         socket.write_all(request.as_bytes()).ok()?;
-        let mut answer = Vec::new();
-        socket.read_to_end(&mut answer).ok()?;
+        let mut response = Vec::new();
+        socket.read_to_end(&mut response).ok()?;
         // Some bodies are archives.
-        let answer = String::from_utf8_lossy(&answer);
-        let (head, body) = answer.split_once("\r\n\r\n")?;
-        let mut answer = ProcessResponse {
+        let response = String::from_utf8_lossy(&response);
+        let (head, body) = response.split_once("\r\n\r\n")?;
+        let mut response = ProcessResponse {
             status: head.split(' ').nth(1)?.parse().ok()?,
             body: body.to_owned(),
             content_md5: None,
             head: head.to_owned(),
         };
-        answer.content_md5 = answer.header("content-md5").map(str::to_owned);
-        Some(answer)
+        response.content_md5 = response.header("content-md5").map(str::to_owned);
+        Some(response)
     }
 
     /// Sends SIGKILL.

@@ -26,15 +26,15 @@ pub const CALLBACK_URL: &str = "http://nacos.example.com/v3/auth/oidc/callback";
 pub enum ProviderBehavior {
     /// Responds normally.
     #[default]
-    Well,
+    Normal,
     /// Accepts requests and never responds.
     Hangs,
     /// Responds with a 10 MB body.
-    Floods,
+    LargeResponse,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct ProviderState {
     issuer: String,
     key: Mutex<(String, KeyPair)>,
     /// Claims of the ID token.
@@ -43,17 +43,17 @@ struct Shared {
     info: Mutex<Value>,
     /// Response overrides, by path.
     replaced: Mutex<HashMap<String, (u16, Value)>>,
-    mood: Mutex<ProviderBehavior>,
+    behavior: Mutex<ProviderBehavior>,
     /// Nonce, challenge and redirect URL by code.
     codes: Mutex<HashMap<String, [String; 3]>>,
-    keys_asked: AtomicUsize,
+    key_requests: AtomicUsize,
 }
 
 /// A running mock OIDC provider.
 #[derive(Debug)]
 pub struct MockProvider {
     pub address: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Arc<ProviderState>,
     connections: JoinSet<()>,
 }
 
@@ -62,15 +62,15 @@ impl MockProvider {
     pub async fn start() -> MockProvider {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("an address");
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ProviderState {
             issuer: format!("http://{address}"),
             key: Mutex::new(("one".to_owned(), new_key())),
             claims: Mutex::new(json!({"preferred_username": "Ann", "name": "Ann Example"})),
             info: Mutex::new(json!({"sub": "id-1"})),
             replaced: Mutex::default(),
-            mood: Mutex::default(),
+            behavior: Mutex::default(),
             codes: Mutex::default(),
-            keys_asked: AtomicUsize::default(),
+            key_requests: AtomicUsize::default(),
         });
         let (mut connections, here) = (JoinSet::new(), Arc::clone(&shared));
         connections.spawn(async move {
@@ -117,7 +117,7 @@ impl MockProvider {
     }
 
     pub fn set_behavior(&self, mood: ProviderBehavior) {
-        *self.shared.mood.lock().unwrap() = mood;
+        *self.shared.behavior.lock().unwrap() = mood;
     }
 
     /// Signs with a new key from now on.
@@ -126,7 +126,7 @@ impl MockProvider {
     }
 
     pub fn key_request_count(&self) -> usize {
-        self.shared.keys_asked.load(SeqCst)
+        self.shared.key_requests.load(SeqCst)
     }
 
     pub fn public_key(&self) -> Vec<u8> {
@@ -165,10 +165,10 @@ impl MockProvider {
     }
 }
 
-impl Shared {
+impl ProviderState {
     /// Merges the claims that every token needs with `more`.
     fn with_required_claims(&self, more: Value) -> Value {
-        let now_s = now_s();
+        let now_s = unix_time_secs();
         let mut claims =
             json!({"iss": self.issuer, "sub": "id-1", "aud": CLIENT_ID, "iat": now_s, "exp": now_s + 300});
         let Value::Object(more) = more else {
@@ -187,8 +187,8 @@ impl Shared {
     }
 
     fn handle_request(&self, path: &str, head: &str, body: &str) -> (u16, Value) {
-        if let Some(answer) = self.replaced.lock().unwrap().get(path) {
-            return answer.clone();
+        if let Some(response) = self.replaced.lock().unwrap().get(path) {
+            return response.clone();
         }
         match path {
             "/.well-known/openid-configuration" => {
@@ -204,7 +204,7 @@ impl Shared {
                 (200, description)
             }
             "/keys" => {
-                self.keys_asked.fetch_add(1, SeqCst);
+                self.key_requests.fetch_add(1, SeqCst);
                 let (id, key) = &*self.key.lock().unwrap();
                 let x = URL_SAFE_NO_PAD.encode(key.public_key_raw());
                 (
@@ -253,7 +253,7 @@ pub fn sign(header: &Value, claims: &Value, signature: impl Fn(&[u8]) -> Vec<u8>
     format!("{text}.{signature}")
 }
 
-pub fn now_s() -> u64 {
+pub fn unix_time_secs() -> u64 {
     u64::try_from(engine::clock::wall_ms() / 1_000).expect("a clock after 1970")
 }
 
@@ -261,7 +261,7 @@ fn new_key() -> KeyPair {
     KeyPair::generate_for(&PKCS_ED25519).expect("a key")
 }
 
-async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
+async fn serve(mut socket: TcpStream, shared: &ProviderState) -> std::io::Result<()> {
     let mut request = Vec::new();
     let (head, body) = loop {
         if socket.read_buf(&mut request).await? == 0 {
@@ -280,18 +280,18 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
             break (head.to_owned(), body.to_owned());
         }
     };
-    let mood = *shared.mood.lock().unwrap();
+    let mood = *shared.behavior.lock().unwrap();
     let path = head.split(' ').nth(1).unwrap_or_default();
-    let (status, answer) = match mood {
-        ProviderBehavior::Well => {
-            let (status, answer) = shared.handle_request(path, &head, &body);
-            (status, answer.to_string())
+    let (status, response) = match mood {
+        ProviderBehavior::Normal => {
+            let (status, response) = shared.handle_request(path, &head, &body);
+            (status, response.to_string())
         }
         ProviderBehavior::Hangs => std::future::pending().await,
-        ProviderBehavior::Floods => (200, " ".repeat(10_000_000)),
+        ProviderBehavior::LargeResponse => (200, " ".repeat(10_000_000)),
     };
-    let length = answer.len();
+    let length = response.len();
     let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
     socket.write_all(head.as_bytes()).await?;
-    socket.write_all(answer.as_bytes()).await
+    socket.write_all(response.as_bytes()).await
 }

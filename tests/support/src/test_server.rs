@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 /// A server with its own data directory, and functions to send requests to it.
 pub struct TestServer {
     server: Server,
-    _folder: Arc<TempDir>,
+    _dir: Arc<TempDir>,
 }
 
 /// A parsed HTTP response.
@@ -57,8 +57,8 @@ impl TestServer {
 
     async fn wait_until_ready(&self) {
         wait_until("the server is ready", async || {
-            let answer = self.get("/nacos/v2/console/health/readiness").await;
-            (answer.status == 200).then_some(()).ok_or(answer)
+            let response = self.get("/nacos/v2/console/health/readiness").await;
+            (response.status == 200).then_some(()).ok_or(response)
         })
         .await;
     }
@@ -91,13 +91,13 @@ impl TestServer {
         .expect("a server");
         TestServer {
             server,
-            _folder: directory,
+            _dir: directory,
         }
     }
 
     /// Wraps a server that the test has started itself.
     pub fn from_server(server: Server, dir: Arc<TempDir>) -> TestServer {
-        TestServer { server, _folder: dir }
+        TestServer { server, _dir: dir }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -146,8 +146,8 @@ impl TestServer {
 pub async fn read_response(socket: &mut TcpStream) -> HttpResponse {
     let mut bytes = Vec::new();
     loop {
-        if let Some(answer) = parse(&bytes) {
-            return answer;
+        if let Some(response) = parse_response(&bytes) {
+            return response;
         }
         let read = with_timeout("an answer", socket.read_buf(&mut bytes))
             .await
@@ -160,26 +160,26 @@ pub async fn read_response(socket: &mut TcpStream) -> HttpResponse {
     }
 }
 
-fn parse(bytes: &[u8]) -> Option<HttpResponse> {
+fn parse_response(bytes: &[u8]) -> Option<HttpResponse> {
     let at = bytes.windows(4).position(|window| window == b"\r\n\r\n")?;
     let head = String::from_utf8_lossy(bytes.get(..at)?).into_owned();
     let status = head.split(' ').nth(1)?.parse().ok()?;
-    let mut answer = HttpResponse {
+    let mut response = HttpResponse {
         status,
         head,
         body: String::new(),
     };
     let rest = bytes.get(at + 4..)?;
-    let body = match answer.header("transfer-encoding") {
+    let body = match response.header("transfer-encoding") {
         Some("chunked") => decode_chunked_body(rest)?,
         _ => {
-            let length = answer.header("content-length");
+            let length = response.header("content-length");
             let length = length.and_then(|length| length.parse().ok()).unwrap_or(0);
             rest.get(..length)?.to_vec()
         }
     };
-    answer.body = String::from_utf8_lossy(&body).into_owned();
-    Some(answer)
+    response.body = String::from_utf8_lossy(&body).into_owned();
+    Some(response)
 }
 
 /// Decodes a chunked body; `None` until all of it has arrived.

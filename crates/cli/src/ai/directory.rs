@@ -37,8 +37,8 @@ fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<DirectoryListing, F
             let entry = entry.map_err(Failure::file(&place))?;
             count += 1;
             if count > ENTRIES_MAX {
-                let why = format!("{} contains more than {ENTRIES_MAX} files", dir.display());
-                return Err(Failure::NotDone(why));
+                let reason = format!("{} contains more than {ENTRIES_MAX} files", dir.display());
+                return Err(Failure::Failed(reason));
             }
             let path = directory.join(entry.file_name());
             if skips(&entry.path()) {
@@ -77,12 +77,12 @@ pub(super) fn find_skill_dirs(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>),
     let found = walk(dir, |path| is_skill(path) || is_excluded_by_default(path))?;
     let (skills, others): (Vec<_>, Vec<_>) = found.skipped.iter().partition(|path| is_skill(&dir.join(path)));
     if skills.is_empty() {
-        let why = format!(
+        let reason = format!(
             "no {SKILL_MD_FILE_NAME} found in {} or its subdirectories; hidden directories such as .claude must be specified \
              explicitly",
             dir.display()
         );
-        return Err(Failure::NotDone(why));
+        return Err(Failure::Failed(reason));
     }
     let others = others.into_iter().chain(&found.files);
     Ok((
@@ -103,7 +103,7 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
     let (mut files, mut bytes) = (Files::new(), 0);
     for name in found.files {
         let path = dir.join(&name);
-        let refused = |why: &str| Failure::NotDone(format!("{}: {why}", path.display()));
+        let refused = |reason: &str| Failure::Failed(format!("{}: {reason}", path.display()));
         let about = fs::symlink_metadata(&path).map_err(Failure::file(&path))?;
         if !about.is_file() {
             return Err(refused(
@@ -119,7 +119,7 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
         })?;
         bytes += about.len();
         if files.len() == FILES_MAX || bytes > UNPACKED_BYTES_MAX as u64 {
-            return Err(Failure::NotDone(format!(
+            return Err(Failure::Failed(format!(
                 "{} exceeds the limit for a skill ({FILES_MAX} files, {} MiB)",
                 dir.display(),
                 UNPACKED_BYTES_MAX >> 20
@@ -145,8 +145,8 @@ fn normalize_separators(path: &str) -> String {
 pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
     let is_possible = |path: &&String| path.split('/').all(platform::is_valid_file_name);
     if let Some(path) = files.keys().find(|path| !is_possible(path)) {
-        let why = format!("nothing was written: {path} is not a valid file name on this system");
-        return Err(Failure::NotDone(why));
+        let reason = format!("nothing was written: {path} is not a valid file name on this system");
+        return Err(Failure::Failed(reason));
     }
     for (path, file) in files {
         let path = dir.join(path);

@@ -19,7 +19,7 @@ use domain::model::{NamespaceId, validate};
 use engine::settings::Settings;
 
 /// A version of an MCP server or an agent, read from a file.
-struct Document {
+struct ReleaseDocument {
     name: String,
     version: String,
     /// Parameters of the release request, by name.
@@ -32,22 +32,22 @@ fn check_url(card: &Object) -> Result<(), InvalidDocument> {
     let interfaces = domain::ai::array_field(card, "supportedInterfaces");
     match string_field(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
-            let why = "url is not listed in supportedInterfaces, which takes precedence; update that list too, or remove it";
-            Err(invalid_document(url, why))
+            let reason = "url is not listed in supportedInterfaces, which takes precedence; update that list too, or remove it";
+            Err(invalid_document(url, reason))
         }
         _ => Ok(()),
     }
 }
 
-impl Document {
-    fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<Document, Failure> {
+impl ReleaseDocument {
+    fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<ReleaseDocument, Failure> {
         let (json, shown) = (read_text(file)?.text, file.display());
         let given: Object = serde_json::from_str(&json)
-            .map_err(|error| Failure::NotDone(format!("{shown} is not a valid JSON object: {error}")))?;
-        Document::from_json_object(kind, given, namespace).map_err(|InvalidDocument { near, why }| {
-            let near = Value::from(near).to_string();
-            let line = json.lines().position(|line| line.contains(&near));
-            Failure::NotDone(format!("{shown}, line {}: {why}", line.unwrap_or(0) + 1))
+            .map_err(|error| Failure::Failed(format!("{shown} is not a valid JSON object: {error}")))?;
+        ReleaseDocument::from_json_object(kind, given, namespace).map_err(|InvalidDocument { location_hint, reason }| {
+            let location_hint = Value::from(location_hint).to_string();
+            let line = json.lines().position(|line| line.contains(&location_hint));
+            Failure::Failed(format!("{shown}, line {}: {reason}", line.unwrap_or(0) + 1))
         })
     }
 
@@ -55,7 +55,7 @@ impl Document {
         kind: AiEntryKind,
         given: Object,
         namespace: &str,
-    ) -> Result<Document, InvalidDocument> {
+    ) -> Result<ReleaseDocument, InvalidDocument> {
         let (main, parts) = match kind {
             AiEntryKind::Agent => (
                 "agentCard",
@@ -72,19 +72,19 @@ impl Document {
             .cloned()
             .unwrap_or_default();
         let lacks = |field, example| {
-            let why = format!(
+            let reason = format!(
                 "the {} is missing the field {field}; add it, for example \"{field}\": \"{example}\"",
                 kind.display_name()
             );
-            invalid_document(field, why)
+            invalid_document(field, reason)
         };
         let name = string_field(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
         let version = mcp::specification_version(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
         if version.len() > LENGTH_MAX || validate::data_id(version).is_err() {
-            let why = format!(
+            let reason = format!(
                 "invalid version {version}: only letters, digits and - _ . : are allowed, for example 1.0.0"
             );
-            return Err(invalid_document(version, why));
+            return Err(invalid_document(version, reason));
         }
         if kind == AiEntryKind::Agent
             && !["url", "supportedInterfaces"]
@@ -99,7 +99,7 @@ impl Document {
         if kind == AiEntryKind::Agent {
             check_url(&document)?;
         }
-        Ok(Document {
+        Ok(ReleaseDocument {
             name: name.to_owned(),
             version: version.to_owned(),
             parts,
@@ -133,8 +133,8 @@ pub(super) async fn put(
     place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
-    let mut document = Document::read(kind, file, &place.namespace)?;
-    let (mut context, route) = (place.write_context(settings).await?, way.route.route());
+    let mut document = ReleaseDocument::read(kind, file, &place.namespace)?;
+    let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
     let what = format!(
         "version {} of {} {}",
         document.version,
@@ -152,16 +152,16 @@ pub(super) async fn put(
         .collect();
     let mut params = vec![("namespaceId", place.namespace.as_str())];
     params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
-    let (verb, path) = match kind {
+    let (method, path) = match kind {
         AiEntryKind::Agent
             if not_found_message(&mut context, kind, &document.name, None, place)
                 .await?
                 .is_none() =>
         {
             params.push(("setAsLatest", if is_latest { "true" } else { "false" }));
-            (Method::PUT, kind.path())
+            (Method::PUT, kind.api_path())
         }
-        AiEntryKind::Agent => (Method::POST, kind.path()),
+        AiEntryKind::Agent => (Method::POST, kind.api_path()),
         _ => (Method::POST, "/mcp/version"),
     };
     let released = if kind == AiEntryKind::Mcp && route == ReleaseOptions::default() {
@@ -169,13 +169,13 @@ pub(super) async fn put(
         params.push(("reason", &way.message));
         let sent = context
             .client
-            .request_extension(verb, "/v3/client/ai/mcp", &params)
+            .request_extension(method, "/v3/client/ai/mcp", &params)
             .await;
         sent.map_err(|error| with_fix_hint(error.into()))?;
         ReleaseResult::default()
     } else {
         let change = AiWriteRequest {
-            verb,
+            method,
             path,
             params: &params,
             file: None,
@@ -185,12 +185,12 @@ pub(super) async fn put(
     };
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
     output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
-    Ok(release::output(&context, output, &released))
+    Ok(release::release_output(&context, output, &released))
 }
 
 /// Describes which version is the latest after `document` was released. Warns if `previous` remains the
 /// latest.
-fn latest_version_message(document: &Document, previous: Option<&str>, is_latest: bool) -> String {
+fn latest_version_message(document: &ReleaseDocument, previous: Option<&str>, is_latest: bool) -> String {
     let is_draft = document
         .parts
         .get("createDraft")
@@ -211,8 +211,8 @@ fn latest_version_message(document: &Document, previous: Option<&str>, is_latest
 
 fn with_fix_hint(failure: Failure) -> Failure {
     match failure.to_string() {
-        why if why.contains("version") && why.ends_with(" already") => {
-            Failure::NotDone(format!("{why}; set a new version in the file"))
+        reason if reason.contains("version") && reason.ends_with(" already") => {
+            Failure::Failed(format!("{reason}; set a new version in the file"))
         }
         _ => failure,
     }

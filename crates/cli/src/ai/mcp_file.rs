@@ -23,14 +23,14 @@ const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "htt
 #[derive(Debug)]
 pub(super) struct InvalidDocument {
     /// A field name or value that locates the error in the file.
-    pub(super) near: String,
-    pub(super) why: String,
+    pub(super) location_hint: String,
+    pub(super) reason: String,
 }
 
-pub(super) fn invalid_document(near: &str, why: impl Into<String>) -> InvalidDocument {
+pub(super) fn invalid_document(near: &str, reason: impl Into<String>) -> InvalidDocument {
     InvalidDocument {
-        near: near.to_owned(),
-        why: why.into(),
+        location_hint: near.to_owned(),
+        reason: reason.into(),
     }
 }
 
@@ -91,11 +91,11 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
         .flatten()
     {
         if !PROTOCOLS.contains(&protocol) && !protocol.eq_ignore_ascii_case("stdio") {
-            let why = format!(
+            let reason = format!(
                 "unsupported protocol {protocol}; expected one of {}",
                 PROTOCOLS.join(", ")
             );
-            return Err(invalid_document(protocol, why));
+            return Err(invalid_document(protocol, reason));
         }
     }
     parts.insert(SERVER_SPEC_FIELD.to_owned(), server.into());
@@ -112,10 +112,10 @@ fn take_release_params(from: &mut Object) -> Object {
 }
 
 fn unknown_field_error(name: &str) -> InvalidDocument {
-    let why = format!(
+    let reason = format!(
         "unknown field {name}; expected {SERVER_SPEC_FIELD}, toolSpecification, resourceSpecification or {ENDPOINT_SPEC_FIELD}"
     );
-    invalid_document(name, why)
+    invalid_document(name, reason)
 }
 
 /// Whether a field of the server specification is probably a misspelling of one of [`RELEASE_PARAM_FIELDS`].
@@ -133,8 +133,8 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
         .into_iter()
         .find(|name| has(name) && !has("name"))
     {
-        let why = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
-        return Err(invalid_document(name, why));
+        let reason = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
+        return Err(invalid_document(name, reason));
     }
     if !["protocol", "remotes", "packages"].into_iter().any(has) {
         if let Some(name) = ["skills", "supportedInterfaces"]
@@ -147,9 +147,9 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
             ));
         }
         if has("url") {
-            let why =
+            let reason =
                 r#"clients would not get this url: write "remotes": [{"type": "streamable-http", "url": …}]"#;
-            return Err(invalid_document("url", why));
+            return Err(invalid_document("url", reason));
         }
     }
     // The `is_latest` flag describes the state of the registry that the file was exported from.
@@ -172,8 +172,8 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
             Some("streamable-http") => "mcp-streamable",
             Some("sse") => "mcp-sse",
             other => {
-                let why = "each entry in remotes must have the type streamable-http or sse";
-                return Err(invalid_document(other.unwrap_or("remotes"), why));
+                let reason = "each entry in remotes must have the type streamable-http or sse";
+                return Err(invalid_document(other.unwrap_or("remotes"), reason));
             }
         };
         let url = remote["url"].as_str();
@@ -223,10 +223,10 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
         return Ok(());
     };
-    let why = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
+    let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
          field protocol so that remotes takes precedence";
     match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
-        true => Err(invalid_document("remotes", why)),
+        true => Err(invalid_document("remotes", reason)),
         false => Ok(()),
     }
 }

@@ -5,7 +5,7 @@ use super::publishing::{NewVersion, supports_release_modes};
 use crate::{Context, Failure};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::copy::ExportedAiVersion;
-use domain::ai::mcp::{self, Summary};
+use domain::ai::mcp::{self, McpServerSummary};
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
 use domain::ai::skill::Skill;
@@ -22,9 +22,9 @@ pub(crate) struct Promotion {
     to: String,
     steps: Vec<PromotedVersion>,
     /// Number of prompts and skills whose newest version in the target is identical.
-    equal: usize,
+    unchanged_count: usize,
     /// Entries that are not copied, with the reasons.
-    left: Vec<String>,
+    skipped: Vec<String>,
     /// Environment-specific config keys. The console preserves their values in the target namespace, but this command
     /// overwrites them.
     replaced_keys: Vec<String>,
@@ -35,7 +35,7 @@ struct PromotedVersion {
     /// The version, including its content.
     copy: ExportedAiVersion,
     /// Whether the target has a published version.
-    is_known: bool,
+    exists_in_target: bool,
     /// Whether the version number is higher than all versions in the target namespace. If not, the version gets the
     /// next number there.
     keeps_number: bool,
@@ -62,16 +62,16 @@ impl Promotion {
             let names = match context.client.resource_names(kind, from).await {
                 Ok(names) => names.unwrap_or_default(),
                 // Permissions for configs and for the AI registry are granted separately.
-                Err(ClientError::NotAllowed(why)) => {
-                    plan.left.push(format!("{}s in {from}: {why}", kind.as_str()));
+                Err(ClientError::NotAllowed(reason)) => {
+                    plan.skipped.push(format!("{}s in {from}: {reason}", kind.as_str()));
                     continue;
                 }
                 Err(error) => return Err(error.into()),
             };
             for name in names.iter().filter(|name| wanted.matches(name)) {
                 match plan.compare(context, kind, from, name).await {
-                    Err(ClientError::NotAllowed(why)) => {
-                        plan.left.push(format!("{} {name}: {why}", kind.as_str()))
+                    Err(ClientError::NotAllowed(reason)) => {
+                        plan.skipped.push(format!("{} {name}: {reason}", kind.as_str()))
                     }
                     compared => compared?,
                 }
@@ -81,7 +81,7 @@ impl Promotion {
             let left =
                 skipped::skipped_namespace_data(&mut context.client, from, CopyOperation::Promote, &[])
                     .await?;
-            plan.left.extend(left.iter().map(ToString::to_string));
+            plan.skipped.extend(left.iter().map(ToString::to_string));
         }
         let all = context
             .client
@@ -115,7 +115,7 @@ impl Promotion {
         let mut versions = client.resource_versions(kind, from, name).await?.into_iter();
         let Some(mut copy) = versions.rfind(|copy| copy.state == State::Online && !copy.settings.is_disabled)
         else {
-            self.left.push(format!(
+            self.skipped.push(format!(
                 "{} {name}: no version is available to clients in {from}",
                 kind.as_str()
             ));
@@ -127,13 +127,13 @@ impl Promotion {
         if let Some(newest) = newest
             && has_same_version_content(&copy, &client.resource_content(newest).await?)
         {
-            self.equal += 1;
+            self.unchanged_count += 1;
         } else if let Some(draft) = there.iter().find(|there| there.state == State::Draft) {
-            let why = format!("version {} is still a draft in {}", draft.version, self.to);
-            self.left.push(format!("{} {name}: {why}", kind.as_str()));
+            let reason = format!("version {} is still a draft in {}", draft.version, self.to);
+            self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
         } else {
             self.steps.push(PromotedVersion {
-                is_known: newest.is_some(),
+                exists_in_target: newest.is_some(),
                 keeps_number: newest
                     .is_none_or(|newest| version::compare(&copy.version, &newest.version).is_gt()),
                 copy,
@@ -149,17 +149,17 @@ impl Promotion {
 
     /// Whether any prompt or skill in the source matches the request.
     pub(crate) fn has_matches(&self) -> bool {
-        self.steps.len() + self.equal > 0
+        self.steps.len() + self.unchanged_count > 0
     }
 
     /// Returns one line for each version to publish and for each skipped entry.
     pub(crate) fn describe(&self) -> String {
-        let steps = self.steps.iter().map(|PromotedVersion { copy, is_known, .. }| {
-            let sign = if *is_known { '~' } else { '+' };
+        let steps = self.steps.iter().map(|PromotedVersion { copy, exists_in_target, .. }| {
+            let sign = if *exists_in_target { '~' } else { '+' };
             format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
         });
         let left = self
-            .left
+            .skipped
             .iter()
             .map(|left| format!("not copied: {}\n", crate::output::sanitize_line(left)));
         let keys = (!self.replaced_keys.is_empty()).then(|| {
@@ -171,7 +171,7 @@ impl Promotion {
     }
 
     /// Checks with the server that no version would be rejected, so that a promotion does not fail halfway.
-    pub(crate) async fn check(
+    pub(crate) async fn validate_with_server(
         &self,
         context: &mut Context,
         message: &str,
@@ -183,7 +183,7 @@ impl Promotion {
         let checked = self.execute(context, message, &route.dry_run()).await;
         checked
             .map(drop)
-            .map_err(|error| Failure::NotDone(format!("nothing was changed:\n{error}")))
+            .map_err(|error| Failure::Failed(format!("nothing was changed:\n{error}")))
     }
 
     /// Publishes the versions as parts of one release. Returns a message for each.
@@ -207,8 +207,8 @@ impl Promotion {
             // than all versions in the target namespace, the server assigns the next one.
             params.extend(file.map(|_| ("version", copy.version.as_str())));
             if file.is_none() {
-                prompt = Prompt::read(&copy.content)
-                    .map_err(|error| Failure::NotDone(format!("{copy}: {error}")))?;
+                prompt = Prompt::from_json(&copy.content)
+                    .map_err(|error| Failure::Failed(format!("{copy}: {error}")))?;
                 variables = serde_json::json!(prompt.variables).to_string();
                 params.extend([("template", prompt.template.as_str()), ("variables", &variables)]);
                 params.push(("description", &copy.settings.description));
@@ -221,13 +221,13 @@ impl Promotion {
                 file,
             };
             match new.publish(context, &route).await {
-                Ok(made) => {
-                    route.part_of = route.part_of.or(made.released.release);
-                    done.push(made.said);
+                Ok(created) => {
+                    route.part_of = route.part_of.or(created.released.release);
+                    done.push(created.message);
                 }
                 Err(error) => {
                     done.push(format!("{} {}: {error}", copy.kind.as_str(), copy.name));
-                    return Err(Failure::NotDone(done.join("\n")));
+                    return Err(Failure::Failed(done.join("\n")));
                 }
             }
         }
@@ -244,7 +244,7 @@ pub(crate) async fn adapt_content_to_target(
     content: String,
 ) -> Result<String, Failure> {
     let (namespace, group, _) = to;
-    let is_off = |summary: &Summary| {
+    let is_off = |summary: &McpServerSummary| {
         summary
             .0
             .get(mcp::ENABLED_FIELD)
@@ -252,8 +252,8 @@ pub(crate) async fn adapt_content_to_target(
     };
     if group == mcp::MCP_SUMMARY_GROUP
         && let Some(there) = context.client.config(to).await?
-        && Summary::read(there.content.as_bytes()).is_some_and(|there| is_off(&there))
-        && let Some(mut summary) = Summary::read(content.as_bytes()).filter(|summary| !is_off(summary))
+        && McpServerSummary::parse(there.content.as_bytes()).is_some_and(|there| is_off(&there))
+        && let Some(mut summary) = McpServerSummary::parse(content.as_bytes()).filter(|summary| !is_off(summary))
     {
         summary.0.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
         return Ok(summary.to_config_content());

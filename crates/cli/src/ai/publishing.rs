@@ -9,7 +9,7 @@ use client::{ReleaseOptions, ReleaseResult};
 
 /// A write request.
 pub(super) struct AiWriteRequest<'a> {
-    pub(super) verb: Method,
+    pub(super) method: Method,
     /// Path relative to `/v3/admin/ai`.
     pub(super) path: &'a str,
     pub(super) params: &'a [(&'a str, &'a str)],
@@ -37,16 +37,16 @@ impl AiWriteRequest<'_> {
         // Console routes require a login, even on a server whose admin API is unauthenticated.
         let area = if route.needs_login() { "console" } else { "admin" };
         let path = format!("/v3/{area}/ai{}", self.path);
-        let answer = match self.file {
+        let response = match self.file {
             Some(file) => client.upload_extension_file(&path, &params, file).await?,
-            None => client.request_extension(self.verb, &path, &params).await?,
+            None => client.request_extension(self.method, &path, &params).await?,
         };
         // Nacos and rnacos 0.3 return only the result.
-        if answer.get("isDryRun").is_none() {
-            return Ok((answer, ReleaseResult::default()));
+        if response.get("isDryRun").is_none() {
+            return Ok((response, ReleaseResult::default()));
         }
-        let result = answer.get("result").cloned().unwrap_or_default();
-        let released = serde_json::from_value(answer).map_err(|error| Failure::NotDone(error.to_string()))?;
+        let result = response.get("result").cloned().unwrap_or_default();
+        let released = serde_json::from_value(response).map_err(|error| Failure::Failed(error.to_string()))?;
         Ok((result, released))
     }
 }
@@ -90,7 +90,7 @@ pub(super) struct NewVersion<'a> {
 /// The result of publishing a new version.
 pub(super) struct VersionPublishResult {
     /// Message that describes the result.
-    pub(super) said: String,
+    pub(super) message: String,
     pub(super) version: String,
     /// False if the newest version already had the same content.
     pub(super) is_new: bool,
@@ -111,7 +111,7 @@ impl NewVersion<'_> {
         let named = [("namespaceId", self.namespace), (parameter, self.name)];
         let more = [("commitMsg", self.message), ("publish", "true")];
         let change = AiWriteRequest {
-            verb: Method::POST,
+            method: Method::POST,
             path: &format!("{base}/{first}"),
             params: &[&named[..], &more, &self.params].concat(),
             file: self.file,
@@ -122,8 +122,8 @@ impl NewVersion<'_> {
         } else {
             ""
         };
-        let (made, released) = change.send(context, reason, route).await?;
-        let version = match made["version"].as_str() {
+        let (created, released) = change.send(context, reason, route).await?;
+        let version = match created["version"].as_str() {
             Some(version) => version.to_owned(),
             None => {
                 self.submit_draft(context, &format!("/v3/admin/ai{base}"), &named)
@@ -131,22 +131,22 @@ impl NewVersion<'_> {
             }
         };
         let what = format!("version {version} of {noun} {}", self.name);
-        let is_new = made["isNew"] != false;
-        let mut said = match is_new {
+        let is_new = created["isNew"] != false;
+        let mut message = match is_new {
             true => outcome_message(["publish", "published"], &what, &released, route),
             false => format!("this content already exists on the server as {what}"),
         };
-        if made["status"] == "offline" {
-            said.push_str(", which remains offline");
+        if created["status"] == "offline" {
+            message.push_str(", which remains offline");
         }
         if !is_new && released.proposal.is_some() {
-            said.push_str(&format!(
+            message.push_str(&format!(
                 "; proposed its settings{}",
                 proposal_suffix(&released, route)
             ));
         }
         Ok(VersionPublishResult {
-            said,
+            message,
             version,
             is_new,
             released,

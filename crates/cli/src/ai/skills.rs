@@ -49,9 +49,9 @@ pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> Comm
             "failed to publish {failed} of {}",
             format_count(dirs.len(), "skill")
         ));
-        return Err(Failure::NotDone(lines.join("\n")));
+        return Err(Failure::Failed(lines.join("\n")));
     }
-    Ok(release::output(&context, lines.join("\n"), &all))
+    Ok(release::release_output(&context, lines.join("\n"), &all))
 }
 
 /// Publishes one skill. `names` are the names of the skills processed so far.
@@ -61,11 +61,11 @@ async fn push_skill(
     pushed: &SkillPushCommand,
     names: &mut BTreeSet<String>,
 ) -> Result<(String, ReleaseResult), Failure> {
-    let refused = |error: InvalidSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
+    let refused = |error: InvalidSkill| Failure::Failed(format!("{}: {error}", dir.display()));
     let (files, left_out) = directory::read(dir, pushed.all)?;
     let found = Skill::from_files(files).map_err(refused)?;
     if !names.insert(found.name.clone()) {
-        return Err(refused(InvalidSkill::Twice(found.name)));
+        return Err(refused(InvalidSkill::DuplicateName(found.name)));
     }
     let mut params = vec![("overwrite", "true")];
     params.extend(pushed.public.then_some(("scope", "PUBLIC")));
@@ -78,7 +78,7 @@ async fn push_skill(
         (None, version) => version.clone().unwrap_or_default(),
     };
     let packed = skill::pack_files(&found.files, "").map_err(refused)?;
-    let mut made = publish(
+    let mut created = publish(
         context,
         &found.name,
         params,
@@ -87,18 +87,18 @@ async fn push_skill(
         &pushed.place,
     )
     .await?;
-    if let Some(named) = named.filter(|named| made.is_new && named.to_string() != made.version) {
-        made.said.push_str(&format!(
+    if let Some(named) = named.filter(|named| created.is_new && named.to_string() != created.version) {
+        created.message.push_str(&format!(
             "; the declared version {named} was not used because it is not higher than the published versions"
         ));
     }
     if !left_out.is_empty() {
-        made.said.push_str(&format!(
+        created.message.push_str(&format!(
             "; skipped (use --all to include): {}",
             skill::format_paths(left_out)
         ));
     }
-    Ok((made.said, made.released))
+    Ok((created.message, created.released))
 }
 
 /// Downloads a version of a skill into a directory named after the skill. `chosen` are the parameters that select the
@@ -119,7 +119,7 @@ pub(super) async fn get(
         .client
         .download_skill_zip("/v3/client/ai/skills", &params)
         .await?;
-    let files = skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("skill {name}: {error}")))?;
+    let files = skill::unpack(&packed).map_err(|error| Failure::Failed(format!("skill {name}: {error}")))?;
     let (dir, directory) = (dir.join(name), format!("{name}/"));
     let inside = |path: String| path.strip_prefix(&directory).unwrap_or(&path).to_owned();
     let files: Files = files

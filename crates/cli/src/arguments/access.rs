@@ -55,7 +55,7 @@ pub(crate) enum RoleCommand {
         /// Name of the user.
         user: Option<String>,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
     },
     /// List all roles and their users.
     #[command(visible_alias = "ls")]
@@ -83,7 +83,7 @@ pub(crate) enum PermissionCommand {
         /// Actions, exactly as shown by `rnacos permission list`.
         actions: String,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
     },
     /// List all permissions and their roles.
     #[command(visible_alias = "ls")]

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueHint};
 
-use super::route::RouteFlags;
-use super::server::Server;
+use super::route::ReleaseModeFlags;
+use super::server::ConnectionArgs;
 
 /// The target namespace and server.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -21,7 +21,7 @@ pub(crate) struct NamespaceTarget {
     )]
     pub(crate) namespace: String,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 /// The description and release options of a change.
@@ -37,7 +37,7 @@ pub(crate) struct ChangeFlags {
     )]
     pub(crate) message: String,
     #[command(flatten)]
-    pub(crate) route: RouteFlags,
+    pub(crate) route: ReleaseModeFlags,
 }
 
 /// The versions of a prompt or skill to delete. Without a flag, all versions are deleted.
@@ -51,7 +51,7 @@ pub(crate) struct DeleteOptions {
     #[arg(long, value_name = "COUNT", conflicts_with = "release")]
     pub(crate) keep: Option<usize>,
     #[command(flatten)]
-    pub(crate) existence: super::Existence,
+    pub(crate) existence: super::MustExistFlag,
 }
 
 /// The subcommands shared by MCP servers and agents.
@@ -100,7 +100,7 @@ pub(crate) enum DocumentCommand {
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
         #[command(flatten)]
         way: ChangeFlags,
         #[command(flatten)]

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueHint};
 
 use super::config::ConfigName;
 use super::route::ApprovalFlags;
-use super::server::Server;
+use super::server::ConnectionArgs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -24,7 +24,7 @@ pub(crate) struct BackupCommand {
     #[arg(long)]
     pub(crate) without_secrets: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 /// Commands that read a backup file. They do not need a server.
@@ -87,5 +87,5 @@ pub(crate) struct RestoreCommand {
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }

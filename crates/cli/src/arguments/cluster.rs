@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use engine::settings::host_port;
+use engine::settings::parse_host_port;
 
 /// `rnacos cluster …`
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -11,7 +11,7 @@ pub struct ClusterCommand {
     #[command(subcommand)]
     pub action: ClusterAction,
     /// gRPC address (HTTP port + 1000) of any member [default: RNACOS_RAFT_NODE_ADDR, then RNACOS_RAFT_JOIN_ADDR].
-    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = host_port)]
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = parse_host_port)]
     pub at: Option<String>,
     /// Print JSON.
     #[arg(long, global = true)]
@@ -33,7 +33,7 @@ pub enum ClusterAction {
         #[arg(value_parser = clap::value_parser!(u64).range(1..))]
         id: u64,
         /// gRPC address of the node.
-        #[arg(value_parser = host_port)]
+        #[arg(value_parser = parse_host_port)]
         address: String,
     },
     /// Remove a node from the cluster, even if it is down or is the leader.

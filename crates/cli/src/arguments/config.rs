@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 
-use super::route::{ApprovalFlags, RouteFlags};
-use super::server::Server;
+use super::route::{ApprovalFlags, ReleaseModeFlags};
+use super::server::ConnectionArgs;
 use domain::config::Pattern;
 
 /// The key of a config.
@@ -41,7 +41,7 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         name: ConfigName,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Publish a file or standard input as a config.
     Put(PutCommand),
@@ -70,14 +70,14 @@ pub(crate) enum ConfigCommand {
         #[arg(long, value_name = "TIME", value_parser = super::time::parse_time)]
         at: Option<i64>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the open proposals, or show the diff of one proposal.
     Proposals {
         /// Number of the proposal to show.
         number: Option<u64>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Approve another user's proposal.
     Approve {
@@ -87,7 +87,7 @@ pub(crate) enum ConfigCommand {
         #[arg(long)]
         revision: u64,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Reject a proposal.
     Reject {
@@ -103,14 +103,14 @@ pub(crate) enum ConfigCommand {
         )]
         message: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Withdraw a proposal.
     Withdraw {
         /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Publish an approved proposal.
     Publish {
@@ -122,7 +122,7 @@ pub(crate) enum ConfigCommand {
         #[arg(long)]
         revision: Option<u64>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Edit a config in $EDITOR and publish the result.
     ///
@@ -134,9 +134,9 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
-        route: RouteFlags,
+        route: ReleaseModeFlags,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Compare a config with a file, or with the same config in another namespace.
     ///
@@ -151,7 +151,7 @@ pub(crate) enum ConfigCommand {
         #[arg(long, value_name = "NAMESPACE", conflicts_with = "file")]
         with: Option<String>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Watch a config and print each change.
     Watch {
@@ -161,7 +161,7 @@ pub(crate) enum ConfigCommand {
         #[arg(long, value_name = "NUMBER")]
         count: Option<u64>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Delete a config.
     Rm {
@@ -171,9 +171,9 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
-        route: RouteFlags,
+        route: ReleaseModeFlags,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the configs of a namespace.
     Ls {
@@ -199,7 +199,7 @@ pub(crate) enum ConfigCommand {
         )]
         group: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Search the content of configs for a string.
     Search {
@@ -209,7 +209,7 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long, value_name = "ID")]
         namespace: Option<String>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the configs that differ between namespaces, such as test and production.
     #[command(alias = "stages")]
@@ -224,7 +224,7 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long)]
         all: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the versions of a config, newest first, or print the content of one version.
     History {
@@ -233,16 +233,16 @@ pub(crate) enum ConfigCommand {
         /// Number of the version to print, as shown in the list.
         version: Option<u64>,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the listeners of a config, and whether they have the latest version.
     Listeners {
         #[command(flatten)]
         name: ConfigName,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Roll a config back to an earlier version.
     Rollback {
@@ -254,9 +254,9 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
-        route: RouteFlags,
+        route: ReleaseModeFlags,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Copy configs from one namespace to another, publishing only those that differ.
     Promote(PromoteCommand),
@@ -337,9 +337,9 @@ pub(crate) struct PutCommand {
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30", conflicts_with_all = ["propose", "at", "dry_run"])]
     pub(crate) wait: Option<u64>,
     #[command(flatten)]
-    pub(crate) route: RouteFlags,
+    pub(crate) route: ReleaseModeFlags,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -355,12 +355,12 @@ pub(crate) struct PromoteCommand {
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,
     #[command(flatten)]
-    pub(crate) route: RouteFlags,
+    pub(crate) route: ReleaseModeFlags,
     /// Do not ask for confirmation.
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -375,12 +375,12 @@ pub(crate) struct UndoCommand {
     #[arg(long, value_name = "ID", conflicts_with = "message")]
     pub(crate) release: Option<u64>,
     #[command(flatten)]
-    pub(crate) route: RouteFlags,
+    pub(crate) route: ReleaseModeFlags,
     /// Do not ask for confirmation.
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 /// Options of `pull` and `push`.
@@ -400,7 +400,7 @@ pub(crate) struct DirectoryOptions {
     #[arg(long)]
     pub(crate) prune: bool,
     #[command(flatten)]
-    pub(crate) excluded: Excluded,
+    pub(crate) excluded: ExcludePatterns,
     /// Show what would change, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -408,18 +408,18 @@ pub(crate) struct DirectoryOptions {
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 /// Configs that a command neither reads nor changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub(crate) struct Excluded {
+pub(crate) struct ExcludePatterns {
     /// Skip configs whose Data ID or GROUP/DATA_ID matches this pattern; `*` matches any string. Can be repeated.
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 }
 
-impl Excluded {
+impl ExcludePatterns {
     pub(crate) fn contains(&self, group: &str, data_id: &str) -> bool {
         self.exclude
             .iter()
@@ -428,7 +428,7 @@ impl Excluded {
 
     /// Warns about each `--exclude` pattern that matches none of the given configs, and so protects nothing
     /// from deletion.
-    pub(crate) fn warn_of_unmatched<'a>(&self, names: impl Iterator<Item = &'a (String, String)> + Clone) {
+    pub(crate) fn warn_of_unmatched_patterns<'a>(&self, names: impl Iterator<Item = &'a (String, String)> + Clone) {
         for pattern in &self.exclude {
             if !names
                 .clone()

@@ -10,8 +10,8 @@ use domain::model::validate;
 pub(crate) struct DevCommand {
     /// Publish the configs in a directory of GROUP/DATA_ID files, as written by `config pull`. The default namespace is
     /// public. Can be repeated.
-    #[arg(long, value_name = "[NAMESPACE=]DIR", value_hint = ValueHint::DirPath, value_parser = load)]
-    pub(crate) load: Vec<Load>,
+    #[arg(long, value_name = "[NAMESPACE=]DIR", value_hint = ValueHint::DirPath, value_parser = parse_load_flag)]
+    pub(crate) load: Vec<ConfigDirToLoad>,
     /// Use two free ports that are 1000 apart, as SDKs require.
     #[arg(long)]
     pub(crate) free_ports: bool,
@@ -25,13 +25,13 @@ pub(crate) struct DevCommand {
 
 /// A directory with the configs of a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Load {
+pub(crate) struct ConfigDirToLoad {
     pub(crate) namespace: String,
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
 }
 
 /// Parses a value of `--load`. A path can also contain `=`; a `./` prefix prevents it from being parsed as a namespace.
-fn load(text: &str) -> Result<Load, String> {
+fn parse_load_flag(text: &str) -> Result<ConfigDirToLoad, String> {
     let (namespace, dir) = match text.split_once('=') {
         Some((id, dir)) if !id.is_empty() && validate::namespace_id(id).is_ok() => (id, dir),
         _ => ("public", text),
@@ -39,8 +39,8 @@ fn load(text: &str) -> Result<Load, String> {
     if dir.is_empty() {
         return Err("a directory is required".to_owned());
     }
-    Ok(Load {
+    Ok(ConfigDirToLoad {
         namespace: namespace.to_owned(),
-        folder: dir.into(),
+        dir: dir.into(),
     })
 }

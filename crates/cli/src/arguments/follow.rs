@@ -2,17 +2,17 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::server::Server;
+use super::server::ConnectionArgs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum FollowCommand {
     /// Sync this cluster with a running Nacos or r-nacos in both directions, while applications migrate to it.
     Nacos {
         #[command(flatten)]
-        remote: Remote,
+        remote: RemoteRegistryArgs,
         /// Side that wins if a config was changed on both sides.
-        #[arg(long, value_enum, default_value_t = Winner::Theirs)]
-        configs: Winner,
+        #[arg(long, value_enum, default_value_t = ConflictWinner::Theirs)]
+        configs: ConflictWinner,
         /// Sync only these namespaces, separated by commas [default: all].
         #[arg(long, value_name = "IDS", default_value = "", hide_default_value = true)]
         namespaces: String,
@@ -26,19 +26,19 @@ pub(crate) enum FollowCommand {
         #[arg(long)]
         ignore_base: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Replicate namespaces from another rnacos cluster, for example at another site.
     ///
     /// The replicated namespaces are read-only in this cluster.
     Rnacos {
         #[command(flatten)]
-        remote: Remote,
+        remote: RemoteRegistryArgs,
         /// Namespaces to replicate, separated by commas.
         #[arg(long, value_name = "IDS")]
         namespaces: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show the sync progress and any problems that need attention.
     Status {
@@ -47,12 +47,12 @@ pub(crate) enum FollowCommand {
         #[arg(long)]
         dismiss: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Pause the sync until it is resumed. Data that is already synced is kept.
     Pause {
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Resume the sync after a pause or a restore from a backup.
     Resume {
@@ -60,7 +60,7 @@ pub(crate) enum FollowCommand {
         #[arg(long)]
         remove: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Stop the sync and remove the synced copies of ephemeral instances.
     ///
@@ -70,13 +70,13 @@ pub(crate) enum FollowCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
 /// The remote registry to sync with.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Remote {
+pub(crate) struct RemoteRegistryArgs {
     /// URL of the remote registry as reachable from the nodes of this cluster, such as http://10.0.0.1:8848. Separate
     /// the URLs of multiple nodes with commas.
     #[arg(value_name = "URL")]
@@ -107,19 +107,19 @@ pub(crate) struct Remote {
 
 /// The side that wins a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Winner {
+pub(crate) enum ConflictWinner {
     /// The remote registry.
     Theirs,
     /// This cluster.
     Ours,
 }
 
-impl Winner {
+impl ConflictWinner {
     /// Returns the value that the sync API expects.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
-            Winner::Theirs => "theirs",
-            Winner::Ours => "ours",
+            ConflictWinner::Theirs => "theirs",
+            ConflictWinner::Ours => "ours",
         }
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum, ValueHint};
 
-use super::server::Server;
+use super::server::ConnectionArgs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum ImportCommand {
@@ -13,7 +13,7 @@ pub(crate) enum ImportCommand {
     /// Run with --dry-run first: its output ends with what you need to know before you migrate applications.
     Nacos {
         #[command(flatten)]
-        remote: Remote,
+        remote: RemoteRegistryArgs,
         /// Import only this namespace, even if it was never created in Nacos. Can be repeated [default: all].
         #[arg(short, long = "namespace", value_name = "ID")]
         namespaces: Vec<String>,
@@ -54,7 +54,7 @@ pub(crate) enum ImportCommand {
     #[command(name = "r-nacos")]
     RNacos {
         #[command(flatten)]
-        remote: Remote,
+        remote: RemoteRegistryArgs,
         #[command(flatten)]
         how: MigrationOptions,
     },
@@ -97,12 +97,12 @@ pub(crate) enum ExportCommand {
         )]
         namespace: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Export all data to a running Nacos 1, 2 or 3, and report what Nacos cannot store.
     Nacos {
         #[command(flatten)]
-        remote: Remote,
+        remote: RemoteRegistryArgs,
         /// Delete the configs, beta versions and persistent instances from Nacos that were deleted locally. Otherwise,
         /// they are only reported.
         #[arg(long)]
@@ -117,7 +117,7 @@ pub(crate) enum ExportCommand {
     #[command(name = "r-nacos")]
     RNacos {
         #[command(flatten)]
-        remote: Remote,
+        remote: RemoteRegistryArgs,
         #[command(flatten)]
         how: MigrationOptions,
     },
@@ -125,7 +125,7 @@ pub(crate) enum ExportCommand {
 
 /// A remote registry and its credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Remote {
+pub(crate) struct RemoteRegistryArgs {
     /// URL of the remote registry, such as http://10.0.0.1:8848. For r-nacos, this can also be a file, and for
     /// `import r-nacos`, a data directory.
     #[arg(value_name = "REGISTRY", value_hint = ValueHint::AnyPath)]
@@ -172,7 +172,7 @@ pub(crate) struct MigrationOptions {
     pub(crate) dry_run: bool,
     /// Action to take if an item already exists in the target and differs.
     #[arg(long, value_enum, default_value_t)]
-    pub(crate) policy: Policy,
+    pub(crate) policy: ConflictPolicyArg,
     /// Also revert changes and deletions that occurred only in the target since the last import, `follow` or export.
     #[arg(long)]
     pub(crate) ignore_base: bool,
@@ -180,11 +180,11 @@ pub(crate) struct MigrationOptions {
     #[arg(long)]
     pub(crate) without_users: bool,
     #[command(flatten)]
-    pub(crate) server: Server,
+    pub(crate) server: ConnectionArgs,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Policy {
+pub(crate) enum ConflictPolicyArg {
     /// Abort without writing anything.
     Abort,
     /// Keep the existing item.

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
 
-use super::server::Server;
-use engine::settings::interval;
+use super::server::ConnectionArgs;
+use engine::settings::parse_interval;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum LimitCommand {
     /// List the limits.
     Ls {
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Add a limit.
     ///
@@ -21,14 +21,14 @@ pub(crate) enum LimitCommand {
         #[command(flatten)]
         limit: NewLimit,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Remove a limit.
     Rm {
         /// Number of the limit.
         number: u32,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
@@ -53,7 +53,7 @@ pub(crate) struct NewLimit {
     #[arg(long, value_name = "NUMBER", group = "figures", conflicts_with = "of_user")]
     pub(crate) connections: Option<u32>,
     /// Remove the limit after this duration, for example 30m or 2h.
-    #[arg(long = "for", value_name = "TIME", value_parser = interval)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_interval)]
     pub(crate) time: Option<Duration>,
     /// Count what exceeds the limit, without enforcing it. `rnacos clients` shows the counts.
     #[arg(long)]

@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::config::NamespacedGroup;
-use super::server::Server;
-use engine::settings::{host_port, interval};
+use super::server::ConnectionArgs;
+use engine::settings::{parse_host_port, parse_interval};
 
 /// The key of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -34,23 +34,23 @@ pub(crate) enum ServiceCommand {
         )]
         namespace: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the instances of a service.
     Get {
         #[command(flatten)]
         name: ServiceName,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show the callers of a service, and the services and configs that its instances use.
     Callers {
         #[command(flatten)]
         name: ServiceName,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the services that lost their last instance in the past 24 hours without a deregistration.
     Lost {
@@ -58,7 +58,7 @@ pub(crate) enum ServiceCommand {
         #[arg(long)]
         drop: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Watch the instances of a service and print each change.
     Watch {
@@ -68,14 +68,14 @@ pub(crate) enum ServiceCommand {
         #[arg(long, value_name = "NUMBER")]
         count: Option<u64>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Register a persistent instance, which remains until it is deregistered.
     Register {
         #[command(flatten)]
         name: ServiceName,
         /// Address of the instance.
-        #[arg(value_name = "IP:PORT", value_parser = host_port)]
+        #[arg(value_name = "IP:PORT", value_parser = parse_host_port)]
         address: String,
         /// Load-balancing weight, relative to the other instances.
         #[arg(long, default_value = "1")]
@@ -84,19 +84,19 @@ pub(crate) enum ServiceCommand {
         #[arg(long = "metadata", value_name = "KEY=VALUE")]
         metadata: Vec<String>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Deregister a persistent instance.
     Deregister {
         #[command(flatten)]
         name: ServiceName,
         /// Address of the instance.
-        #[arg(value_name = "IP:PORT", value_parser = host_port)]
+        #[arg(value_name = "IP:PORT", value_parser = parse_host_port)]
         address: String,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
@@ -122,7 +122,7 @@ pub(crate) enum MachineCommand {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Take all instances of a machine offline. They remain registered, but receive no traffic.
     #[command(alias = "take-out")]
@@ -130,13 +130,13 @@ pub(crate) enum MachineCommand {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         /// Bring the instances back online after this duration, for example 30m or 2h.
-        #[arg(long = "for", value_name = "TIME", value_parser = interval)]
+        #[arg(long = "for", value_name = "TIME", value_parser = parse_interval)]
         time: Option<Duration>,
         /// Do not ask for confirmation, even if a service has no other instance.
         #[arg(short, long)]
         yes: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Bring all instances of a machine back online.
     #[command(alias = "put-back")]
@@ -144,7 +144,7 @@ pub(crate) enum MachineCommand {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
@@ -153,7 +153,7 @@ pub(crate) enum NamespaceCommand {
     /// List all namespaces.
     Ls {
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Create a namespace.
     Add {
@@ -166,7 +166,7 @@ pub(crate) enum NamespaceCommand {
         #[arg(long, default_value = "", hide_default_value = true)]
         description: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show or set how configs with syntax errors are handled.
     ///
@@ -181,7 +181,7 @@ pub(crate) enum NamespaceCommand {
         #[arg(long, value_name = "PATTERN=MODE", requires = "mode")]
         except: Vec<String>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show or set the number of approvals required for config changes.
     ///
@@ -200,14 +200,14 @@ pub(crate) enum NamespaceCommand {
         #[command(flatten)]
         more: ApprovalRuleOptions,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Delete a namespace. Its configs and services are kept, and clients can still use them.
     Rm {
         /// ID of the namespace.
         id: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 

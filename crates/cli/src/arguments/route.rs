@@ -21,7 +21,7 @@ pub(crate) struct ApprovalFlags {
 }
 
 impl ApprovalFlags {
-    pub(crate) fn route(&self, is_dry_run: bool) -> ReleaseOptions {
+    pub(crate) fn release_mode(&self, is_dry_run: bool) -> ReleaseOptions {
         ReleaseOptions {
             is_proposed: self.propose,
             at_ms: self.at,
@@ -34,7 +34,7 @@ impl ApprovalFlags {
 
 /// How a change is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub(crate) struct RouteFlags {
+pub(crate) struct ReleaseModeFlags {
     #[command(flatten)]
     pub(crate) approval: ApprovalFlags,
     /// Show what would change, without applying it.
@@ -42,8 +42,8 @@ pub(crate) struct RouteFlags {
     pub(crate) dry_run: bool,
 }
 
-impl RouteFlags {
-    pub(crate) fn route(&self) -> ReleaseOptions {
-        self.approval.route(self.dry_run)
+impl ReleaseModeFlags {
+    pub(crate) fn release_mode(&self) -> ReleaseOptions {
+        self.approval.release_mode(self.dry_run)
     }
 }

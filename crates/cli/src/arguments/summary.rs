@@ -44,17 +44,17 @@ Examples:
 `rnacos COMMAND -h` describes a command, and `rnacos --help` lists all settings.";
 
 /// The first paragraph of a command's help.
-fn about(command: &Command) -> String {
+fn command_summary(command: &Command) -> String {
     command.get_about().map(ToString::to_string).unwrap_or_default()
 }
 
 /// Renders the one-screen help for `rnacos -h`.
 pub(super) fn short_help(program: &Command) -> String {
-    let mut lines = vec![about(program), String::new(), HEADER.trim_end().to_owned()];
+    let mut lines = vec![command_summary(program), String::new(), HEADER.trim_end().to_owned()];
     for (title, names) in GROUPS {
         lines.push(format!("\n{title}:"));
         let commands = names.iter().filter_map(|name| program.find_subcommand(name));
-        lines.extend(commands.map(|command| format!("  {:<13}{}", command.get_name(), about(command))));
+        lines.extend(commands.map(|command| format!("  {:<13}{}", command.get_name(), command_summary(command))));
     }
     lines.push(FOOTER.to_owned());
     lines.join("\n")
@@ -63,7 +63,7 @@ pub(super) fn short_help(program: &Command) -> String {
 /// The table of all commands for the manual.
 pub fn commands_markdown() -> String {
     let mut table = "| Command | Description |\n|---|---|\n".to_owned();
-    let program = super::grammar();
+    let program = super::build_cli();
     let names = GROUPS.iter().flat_map(|(_, names)| *names);
     for command in names.filter_map(|name| program.find_subcommand(name)) {
         let name = command.get_name();
@@ -72,7 +72,7 @@ pub fn commands_markdown() -> String {
             .get_subcommands()
             .map(|below| (format!("{name} {}", below.get_name()), below));
         for (name, command) in own.into_iter().chain(below) {
-            writeln!(table, "| `rnacos {name}` | {} |", about(command)).expect("writing to a String cannot fail");
+            writeln!(table, "| `rnacos {name}` | {} |", command_summary(command)).expect("writing to a String cannot fail");
         }
     }
     table

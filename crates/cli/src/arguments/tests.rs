@@ -3,7 +3,7 @@
 use super::cluster::ClusterAction;
 use super::*;
 
-fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Parsed, Refusal> {
+fn parse_args(arguments: &[&str], environment: &[(&str, &str)]) -> Result<ParsedCommandLine, Refusal> {
     let all = std::iter::once("rnacos").chain(arguments.iter().copied());
     let environment = environment
         .iter()
@@ -16,7 +16,7 @@ fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Parsed, Re
 }
 
 fn help(arguments: &[&str]) -> String {
-    match invoke(arguments, &[]) {
+    match parse_args(arguments, &[]) {
         Err(Refusal::CommandLine(help)) => help.to_string(),
         other => panic!("help expected, got {other:?}"),
     }
@@ -26,7 +26,7 @@ fn help(arguments: &[&str]) -> String {
 /// without them.
 #[test]
 fn no_command_has_duplicate_flags() {
-    let mut open = vec![grammar()];
+    let mut open = vec![build_cli()];
     while let Some(command) = open.pop() {
         let mut seen = std::collections::BTreeSet::new();
         for flag in command.get_arguments() {
@@ -51,20 +51,20 @@ fn dev_help_omits_env_file_flag() {
 
 #[test]
 fn settings_flags_are_accepted_before_and_after_recover() {
-    let behind = invoke(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();
+    let behind = parse_args(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();
     let accept_loss = RecoverCommand::AcceptLoss { yes: true };
     assert_eq!(
         behind.action,
-        Action::Run(Command::Recover(Local {
+        Action::Run(Command::Recover(DataDirCommand {
             command: accept_loss,
             json: false
         }))
     );
     assert_eq!(behind.loaded.settings.storage.dir, Path::new("x"));
-    let before = invoke(&["--data-dir", "y", "recover", "inspect"], &[]).unwrap();
+    let before = parse_args(&["--data-dir", "y", "recover", "inspect"], &[]).unwrap();
     assert_eq!(
         before.action,
-        Action::Run(Command::Recover(Local {
+        Action::Run(Command::Recover(DataDirCommand {
             command: RecoverCommand::Inspect,
             json: false
         }))
@@ -74,8 +74,8 @@ fn settings_flags_are_accepted_before_and_after_recover() {
 
 #[test]
 fn no_subcommand_runs_server_or_prints_settings() {
-    assert_eq!(invoke(&[], &[]).unwrap().action, Action::Serve);
-    let invocation = invoke(&["--print-settings", "--http-port", "1"], &[]).unwrap();
+    assert_eq!(parse_args(&[], &[]).unwrap().action, Action::Serve);
+    let invocation = parse_args(&["--print-settings", "--http-port", "1"], &[]).unwrap();
     assert_eq!(invocation.action, Action::PrintSettings);
     assert!(invocation.loaded.printed.contains("RNACOS_HTTP_PORT=1  # flag\n"));
 }
@@ -83,7 +83,7 @@ fn no_subcommand_runs_server_or_prints_settings() {
 #[test]
 fn cluster_commands_are_parsed() {
     let env = [("RNACOS_CLUSTER_TOKEN", "hunter22")];
-    let parsed = |arguments: &[&str]| match invoke(arguments, &env).unwrap().action {
+    let parsed = |arguments: &[&str]| match parse_args(arguments, &env).unwrap().action {
         Action::Run(Command::Cluster(command)) => command,
         other => panic!("{other:?}"),
     };
@@ -112,7 +112,7 @@ fn cluster_commands_are_parsed() {
         &["cluster", "status", "--at", "nowhere"],
     ] {
         assert!(
-            matches!(invoke(wrong, &[]), Err(Refusal::CommandLine(_))),
+            matches!(parse_args(wrong, &[]), Err(Refusal::CommandLine(_))),
             "{wrong:?}"
         );
     }
@@ -121,7 +121,7 @@ fn cluster_commands_are_parsed() {
 #[test]
 fn ls_is_alias_of_list() {
     for command in ["user", "role", "permission"] {
-        let [long, short] = ["list", "ls"].map(|list| invoke(&[command, list], &[]).unwrap().action);
+        let [long, short] = ["list", "ls"].map(|list| parse_args(&[command, list], &[]).unwrap().action);
         assert_eq!(long, short);
     }
 }
@@ -161,20 +161,20 @@ fn subcommand_help_shows_only_relevant_flags() {
 /// The server must not report the environment variables of CLI commands as unknown settings.
 #[test]
 fn server_accepts_cli_environment_variables() {
-    fn variables(command: &clap::Command, found: &mut Vec<String>) {
+    fn collect_env_vars(command: &clap::Command, found: &mut Vec<String>) {
         let names = command.get_arguments().filter_map(Arg::get_env);
         found.extend(names.map(|name| name.to_string_lossy().into_owned()));
         command
             .get_subcommands()
-            .for_each(|command| variables(command, found));
+            .for_each(|command| collect_env_vars(command, found));
     }
     let mut names = Vec::new();
-    variables(&grammar(), &mut names);
+    collect_env_vars(&build_cli(), &mut names);
     assert!(names.contains(&"RNACOS_URL".to_owned()), "{names:?}");
     names.sort();
     names.dedup();
     for name in names {
-        let warnings = invoke(&[], &[(&name, "x")]).unwrap().loaded.warnings;
+        let warnings = parse_args(&[], &[(&name, "x")]).unwrap().loaded.warnings;
         assert!(
             !warnings.iter().any(|warning| warning.contains(&name)),
             "{warnings:?}"
@@ -196,7 +196,7 @@ fn help_output(arguments: &[&str]) -> String {
 
 #[test]
 fn short_help_lists_every_command_in_60_lines() {
-    let (short, program) = (help_output(&["-h"]), grammar());
+    let (short, program) = (help_output(&["-h"]), build_cli());
     assert!(short.lines().count() <= 60, "{short}");
     for command in program.get_subcommands() {
         let name = command.get_name();
@@ -218,7 +218,7 @@ fn short_help_lists_every_command_in_60_lines() {
 
 #[test]
 fn synonyms_and_old_names_select_same_command() {
-    let program = grammar();
+    let program = build_cli();
     for group in program.get_subcommands() {
         for names in SYNONYMS {
             let found = names

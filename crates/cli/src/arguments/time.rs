@@ -12,32 +12,32 @@ pub(super) fn parse_time(text: &str) -> Result<i64, String> {
     let (local, offset) = match text.strip_suffix('Z') {
         Some(local) => (local, SignedDuration::ZERO),
         None => {
-            let (local, offset) = text.split_at(text.rfind(['+', '-']).ok_or_else(expected)?);
+            let (local, offset) = text.split_at(text.rfind(['+', '-']).ok_or_else(time_format_error)?);
             (local, parse_offset(offset)?)
         }
     };
-    let since_epoch = parse_local(local)?.duration_since(EPOCH) - offset;
+    let since_epoch = parse_local_datetime(local)?.duration_since(EPOCH) - offset;
     Ok(since_epoch.as_secs() * 1_000)
 }
 
-fn parse_local(text: &str) -> Result<DateTime, String> {
+fn parse_local_datetime(text: &str) -> Result<DateTime, String> {
     let mut parts = text.split(['-', 'T', ':']);
     let year = parts.next().and_then(|year| year.parse().ok());
-    let year = year.filter(|year| *year >= EPOCH.year()).ok_or_else(expected)?;
+    let year = year.filter(|year| *year >= EPOCH.year()).ok_or_else(time_format_error)?;
     let numbers: Option<Vec<i8>> = parts.map(|part| part.parse().ok()).collect();
     let time = match numbers.as_deref() {
         Some(&[month, day, hour, minute]) => DateTime::new(year, month, day, hour, minute, 0, 0),
         Some(&[month, day, hour, minute, second]) => DateTime::new(year, month, day, hour, minute, second, 0),
-        _ => return Err(expected()),
+        _ => return Err(time_format_error()),
     };
     time.map_err(|error| format!("invalid date or time: {error}"))
 }
 
 /// Parses an offset from UTC, which begins with its sign.
 fn parse_offset(text: &str) -> Result<SignedDuration, String> {
-    let (hours, minutes) = text[1..].split_once(':').ok_or_else(expected)?;
+    let (hours, minutes) = text[1..].split_once(':').ok_or_else(time_format_error)?;
     let (Ok(hours), Ok(minutes)) = (hours.parse::<i64>(), minutes.parse::<i64>()) else {
-        return Err(expected());
+        return Err(time_format_error());
     };
     // RFC 3339 limits an offset to 23:59.
     if hours > 23 || minutes > 59 {
@@ -49,7 +49,7 @@ fn parse_offset(text: &str) -> Result<SignedDuration, String> {
     Ok(if text.starts_with('-') { -offset } else { offset })
 }
 
-fn expected() -> String {
+fn time_format_error() -> String {
     "expected a time such as 2027-01-01T02:00+08:00".to_owned()
 }
 
@@ -77,7 +77,7 @@ mod tests {
             "x",
             "",
         ] {
-            assert_eq!(parse_time(text), Err(expected()), "{text}");
+            assert_eq!(parse_time(text), Err(time_format_error()), "{text}");
         }
     }
 

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::server::Server;
+use super::server::ConnectionArgs;
 
 /// `rnacos webhook …`
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
@@ -10,7 +10,7 @@ pub(crate) enum WebhookCommand {
     /// List the webhooks, and whether their receivers accept messages.
     Ls {
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Add a webhook and print its signing secret, which is shown only once.
     Add {
@@ -19,7 +19,7 @@ pub(crate) enum WebhookCommand {
         #[command(flatten)]
         change: HookArguments,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Update a webhook.
     ///
@@ -36,14 +36,14 @@ pub(crate) enum WebhookCommand {
         #[command(flatten)]
         change: HookArguments,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Send a test message and print the response of the receiver.
     Test {
         /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Resume delivery after the server has stopped retrying.
     Resume {
@@ -53,14 +53,14 @@ pub(crate) enum WebhookCommand {
         #[arg(long)]
         skip: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Delete a webhook.
     Rm {
         /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 

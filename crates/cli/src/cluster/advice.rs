@@ -32,7 +32,7 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
         found.and_then(|(_, report)| report.as_ref().ok())
     };
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
-    if let Some(reason) = heard().find_map(|report| report.left_behind.as_ref()) {
+    if let Some(reason) = heard().find_map(|report| report.recovered_peer_warning.as_ref()) {
         return vec![format!("this cluster was abandoned: {reason}")];
     }
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
@@ -176,16 +176,16 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
     let missing: Vec<_> = voters
         .filter_map(|(member, report)| Some((member, report.as_ref().err()?)))
         .collect();
-    let mut kinds: Vec<StatusErrorKind> = missing.iter().map(|(_, why)| why.kind).collect();
+    let mut kinds: Vec<StatusErrorKind> = missing.iter().map(|(_, reason)| reason.kind).collect();
     kinds.sort_unstable();
     kinds.dedup();
     let mut sentences = Vec::new();
     for kind in kinds {
-        let of_kind: Vec<_> = missing.iter().filter(|(_, why)| why.kind == kind).collect();
+        let of_kind: Vec<_> = missing.iter().filter(|(_, reason)| reason.kind == kind).collect();
         let ids = format_node_ids(of_kind.iter().map(|(member, _)| member.id));
-        let details = of_kind.first().map_or("", |(_, why)| &why.sentence);
+        let details = of_kind.first().map_or("", |(_, reason)| &reason.details);
         sentences.push(match kind {
-            StatusErrorKind::Silent => format!("node {ids} is not responding ({details}); start it with its existing data"),
+            StatusErrorKind::Unreachable => format!("node {ids} is not responding ({details}); start it with its existing data"),
             StatusErrorKind::Busy => format!("node {ids} is starting or stopping; retry in a few seconds"),
             StatusErrorKind::Token if are_majority => format!(
                 "node {ids} is running but rejects node {own}, which has a different cluster token; set \
@@ -207,7 +207,7 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
             }
         });
     }
-    if are_majority && let Some((member, _)) = missing.iter().find(|(_, why)| why.kind.is_rejection()) {
+    if are_majority && let Some((member, _)) = missing.iter().find(|(_, reason)| reason.kind.is_rejection()) {
         sentences.push(format!(
             "the other nodes form a quorum, so the cluster is probably working without node {own}; query one of \
              them, using its cluster token (`rnacos cluster status --at {}`)",
@@ -270,11 +270,11 @@ pub(super) fn member_advice(
 
 fn missing_member_advice(id: u64, obstacle: &StatusError, leads: bool) -> String {
     match obstacle.kind {
-        StatusErrorKind::Silent if leads => format!(
+        StatusErrorKind::Unreachable if leads => format!(
             "node {id} is not responding ({obstacle}); start it. If its data is lost, run `rnacos cluster remove \
              {id}`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member"
         ),
-        StatusErrorKind::Silent => format!("node {id} is not responding ({obstacle}); start it"),
+        StatusErrorKind::Unreachable => format!("node {id} is not responding ({obstacle}); start it"),
         StatusErrorKind::Busy => format!("node {id} is starting or stopping; retry in a few seconds"),
         StatusErrorKind::Token => format!(
             "node {id} is running but has a different cluster token; set its RNACOS_CLUSTER_TOKEN to the token of \

@@ -11,10 +11,10 @@ use tokio::time::sleep;
 
 use super::Failure;
 use super::advice;
-use super::rpc::{ClusterAdminClient, RETRY_DELAY, exact_target, reported_leader};
+use super::rpc::{ClusterAdminClient, RETRY_DELAY, member_rpc_target, reported_leader};
 use super::status_error::StatusError;
 use crate::output::format_table;
-use engine::capacity::{LimitUsage, lost_node_notice};
+use engine::capacity::{LimitUsage, failover_capacity_notice};
 use engine::clock;
 use engine::cluster::{Divergence, ReplicaState, StatusReport};
 
@@ -95,7 +95,7 @@ pub struct MemberView {
 
 /// Queries one member, then the leader that it reports, then all members.
 pub(super) async fn collect_view(operator: &ClusterAdminClient) -> Result<ClusterView, Failure> {
-    let first = operator.first_status().await?;
+    let first = operator.status_from_any_seed().await?;
     let mut base = first.clone();
     // Only the leader knows the current membership; an isolated or removed member has a stale one. If a member turns
     // out to be the leader of a newer term than the presumed leader, the query is repeated with that member.
@@ -145,7 +145,7 @@ async fn lag_warning(
     before: &StatusReport,
 ) -> Option<String> {
     let deadline = clock::now() + CATCH_UP_TIMEOUT;
-    let ask = async |id, address| operator.status(address, exact_target(leader, id)).await.ok();
+    let ask = async |id, address| operator.status(address, member_rpc_target(leader, id)).await.ok();
     loop {
         sleep(RETRY_DELAY).await;
         let report = ask(member.id, &member.address).await?;
@@ -194,7 +194,7 @@ async fn prefer_leader_status(operator: &ClusterAdminClient, report: StatusRepor
         _ => return report,
     };
     match operator
-        .status(&leader.address, exact_target(&report, leader.id))
+        .status(&leader.address, member_rpc_target(&report, leader.id))
         .await
     {
         Ok(better) if better.status.role == RoleKind::Leader => better,
@@ -207,7 +207,7 @@ pub(super) type MemberReports = Vec<(Member, Result<StatusReport, StatusError>)>
 async fn query_all_members(operator: &ClusterAdminClient, base: &StatusReport) -> MemberReports {
     let mut asking = JoinSet::new();
     for member in base.status.configuration.members.values() {
-        let (operator, member, target) = (operator.clone(), member.clone(), exact_target(base, member.id));
+        let (operator, member, target) = (operator.clone(), member.clone(), member_rpc_target(base, member.id));
         let known = (member.id == base.identity.node_id).then(|| base.clone());
         asking.spawn(async move {
             let report = match known {
@@ -230,7 +230,7 @@ pub(super) fn build_cluster_view(
 ) -> ClusterView {
     let status = &base.status;
     let leads = status.role == RoleKind::Leader;
-    let divergences = divergences(reports);
+    let divergences = collect_divergences(reports);
     let members: Vec<_> = reports
         .iter()
         .map(|(member, report)| {
@@ -297,14 +297,14 @@ fn cluster_notices(reports: &MemberReports, members: &[MemberView]) -> Vec<Strin
     notices
         .into_iter()
         .cloned()
-        .chain(lost_node_notice(&shares))
+        .chain(failover_capacity_notice(&shares))
         .collect()
 }
 
 /// Returns the data divergences reported by the members, one per diverged member. A divergence from the
 /// majority supersedes others that involve the same member. Among duplicates, the report that covers the most
 /// nodes wins, since a member that has just started has less information.
-fn divergences(reports: &MemberReports) -> BTreeMap<(NodeId, bool), Divergence> {
+fn collect_divergences(reports: &MemberReports) -> BTreeMap<(NodeId, bool), Divergence> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let mut all = BTreeMap::new();
     for found in heard.flat_map(|report| &report.divergences) {
@@ -351,7 +351,7 @@ fn member_view(
         address: member.address.clone(),
         incarnation: format!("{:016x}", member.incarnation.0),
         reachable: heard.is_some(),
-        role: role(configuration, member.id, status.map(|status| status.role)),
+        role: member_role(configuration, member.id, status.map(|status| status.role)),
         voter: configuration.is_voter(member.id),
         term: status.map(|status| status.term.0),
         last: status.map(|status| status.last.0),
@@ -360,7 +360,7 @@ fn member_view(
         lag,
         suspect_since_boot: status.and_then(|status| status.suspicion).map(|boot| boot.0),
         differs_since: differs.map(|found| found.since.0),
-        space: space.map(space_name),
+        space: space.map(disk_space_label),
         in_snapshot,
         feature_level: heard.map(|report| report.identity.feature_level),
         state: member_state_summary(report, seen, in_snapshot, differs),
@@ -370,14 +370,14 @@ fn member_view(
             .flat_map(|report| &report.quarantined_logs)
             .map(|log| (log.path.clone(), log.last.index.0))
             .collect(),
-        shares: heard.map(|report| report.shares.clone()).unwrap_or_default(),
+        shares: heard.map(|report| report.limit_usage.clone()).unwrap_or_default(),
         dns: heard.and_then(|report| report.dns.clone()),
     }
 }
 
 /// Returns the role reported by the member itself. The role from the membership is used instead if it is more specific
 /// or if the member does not respond.
-fn role(configuration: &Configuration, id: NodeId, own: Option<RoleKind>) -> &'static str {
+fn member_role(configuration: &Configuration, id: NodeId, own: Option<RoleKind>) -> &'static str {
     let is_leaving =
         configuration.is_joint() && !configuration.voters.contains(&id) && configuration.is_voter(id);
     match own {
@@ -390,7 +390,7 @@ fn role(configuration: &Configuration, id: NodeId, own: Option<RoleKind>) -> &'s
     }
 }
 
-fn space_name(space: DiskSpaceLevel) -> &'static str {
+fn disk_space_label(space: DiskSpaceLevel) -> &'static str {
     match space {
         DiskSpaceLevel::Ample => "ample",
         DiskSpaceLevel::Low => "low",
@@ -410,7 +410,7 @@ fn member_state_summary(
         Err(obstacle) if !obstacle.kind.is_rejection() && seen.is_some_and(|peer| peer.active) => {
             return "unreachable from here, but connected to the leader".to_owned();
         }
-        Err(obstacle) => return obstacle.kind.state().to_owned(),
+        Err(obstacle) => return obstacle.kind.state_label().to_owned(),
     };
     if report.failure.is_some() {
         return "log failed".to_owned();
@@ -459,7 +459,7 @@ impl fmt::Display for ClusterView {
             "cluster {}: {leader}, term {}, committed {}{changing}\n",
             self.cluster, self.term, self.committed
         )?;
-        let rows: Vec<_> = self.members.iter().map(MemberView::row).collect();
+        let rows: Vec<_> = self.members.iter().map(MemberView::table_row).collect();
         f.write_str(&format_table(TABLE_HEADER, &rows, |row| {
             row.each_ref().map(String::as_str)
         }))?;
@@ -508,7 +508,7 @@ impl MemberView {
         Some(format!("node {} serves DNS: {}", self.id, self.dns.as_ref()?))
     }
 
-    fn row(&self) -> [String; TABLE_HEADER.len()] {
+    fn table_row(&self) -> [String; TABLE_HEADER.len()] {
         let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
         [
             self.id.to_string(),

@@ -35,7 +35,7 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
 pub(super) struct ClusterAdminClient {
     credentials: Credentials,
     /// Addresses of members from the command line or the settings, in the order in which they are tried.
-    doors: Vec<String>,
+    seed_addresses: Vec<String>,
 }
 
 /// The leader's response to a change.
@@ -45,16 +45,16 @@ pub(super) enum LeaderResponse {
     Done,
     /// The change was rejected permanently. `maybe_done` is set if an earlier attempt of this command got no response,
     /// in which case that attempt may have succeeded and caused the rejection.
-    Refused {
-        refused: CallRejection,
+    Rejected {
+        rejection: CallRejection,
         maybe_done: bool,
     },
 }
 
 impl ClusterAdminClient {
-    pub(super) fn new(token: ClusterToken, doors: Vec<String>) -> ClusterAdminClient {
+    pub(super) fn new(token: ClusterToken, seed_addresses: Vec<String>) -> ClusterAdminClient {
         let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
-        ClusterAdminClient { credentials, doors }
+        ClusterAdminClient { credentials, seed_addresses }
     }
 
     /// Sends an RPC to the node at `address`.
@@ -75,39 +75,39 @@ impl ClusterAdminClient {
         address: &str,
         target: ExpectedPeer,
     ) -> Result<StatusReport, StatusError> {
-        let (kind, sentence) = match self.call(address, target, &Call::Status, STATUS_TIMEOUT).await {
+        let (kind, details) = match self.call(address, target, &Call::Status, STATUS_TIMEOUT).await {
             Ok(CallReply::Status(report)) => return Ok(*report),
-            Ok(CallReply::Refused(refused)) => (StatusErrorKind::Busy, refused.sentence),
+            Ok(CallReply::Refused(rejected)) => (StatusErrorKind::Busy, rejected.sentence),
             Ok(_) => (
                 StatusErrorKind::Version,
                 "unexpected response; check that the versions are compatible".to_owned(),
             ),
             Err(error) => return Err(StatusError::from(error)),
         };
-        Err(StatusError { kind, sentence })
+        Err(StatusError { kind, details })
     }
 
     /// Returns the status from the first known address that responds.
-    pub(super) async fn first_status(&self) -> Result<StatusReport, Failure> {
+    pub(super) async fn status_from_any_seed(&self) -> Result<StatusReport, Failure> {
         let mut obstacles = Vec::new();
-        for address in &self.doors {
+        for address in &self.seed_addresses {
             match self.status(address, ExpectedPeer::default()).await {
                 Ok(report) => return Ok(report),
                 Err(obstacle) => obstacles.push((address, obstacle)),
             }
         }
         // A rejection is more informative than no response.
-        let refusal = obstacles.iter().find(|(_, why)| why.kind.is_rejection());
-        Err(Failure::NotDone(match refusal {
-            Some((address, why)) if why.kind == StatusErrorKind::Token => format!(
+        let rejection = obstacles.iter().find(|(_, reason)| reason.kind.is_rejection());
+        Err(Failure::Failed(match rejection {
+            Some((address, reason)) if reason.kind == StatusErrorKind::Token => format!(
                 "the node at {address} rejected the cluster token; set RNACOS_CLUSTER_TOKEN to the node's token, or \
                  use its settings file with -e FILE"
             ),
-            Some((address, why)) => {
-                format!("the node at {address} is running but did not return its status: {why}")
+            Some((address, reason)) => {
+                format!("the node at {address} is running but did not return its status: {reason}")
             }
             None => {
-                let details: Vec<String> = obstacles.iter().map(|(_, why)| why.to_string()).collect();
+                let details: Vec<String> = obstacles.iter().map(|(_, reason)| reason.to_string()).collect();
                 format!(
                     "no member is responding: {}. Specify a running member with --at HOST:PORT, using its gRPC port \
                      (HTTP port + 1000)",
@@ -121,7 +121,7 @@ impl ClusterAdminClient {
     /// gets a response or [`OPERATION_TIMEOUT`] has elapsed.
     pub(super) async fn call_leader(&self, call: &Call) -> Result<LeaderResponse, Failure> {
         let deadline = clock::now() + OPERATION_TIMEOUT;
-        let mut search = LeaderSearch::new(&self.doors);
+        let mut search = LeaderSearch::new(&self.seed_addresses);
         let mut maybe_done = false;
         loop {
             let address = search.next().await;
@@ -130,31 +130,31 @@ impl ClusterAdminClient {
                 .await
             {
                 Ok(CallReply::Done(_)) => return Ok(LeaderResponse::Done),
-                Ok(CallReply::Refused(refused)) => match &refused.why {
+                Ok(CallReply::Refused(rejection)) => match &rejection.reason {
                     CallRejectionReason::NotLeader(Some(leader)) => search.follow_redirect(leader),
-                    CallRejectionReason::NotLeader(None) => search.record_error(refused.sentence),
+                    CallRejectionReason::NotLeader(None) => search.record_error(rejection.sentence),
                     CallRejectionReason::Unavailable => {
                         // The leader may not know whether the change was applied.
                         maybe_done = true;
-                        search.record_error(refused.sentence);
+                        search.record_error(rejection.sentence);
                     }
                     CallRejectionReason::Core(_)
                     | CallRejectionReason::NotAllowed
                     | CallRejectionReason::UnknownCall => {
-                        return Ok(LeaderResponse::Refused { refused, maybe_done });
+                        return Ok(LeaderResponse::Rejected { rejection, maybe_done });
                     }
                 },
                 Ok(_) => search.record_error(format!("unexpected response from {address}")),
                 Err(error) => {
-                    maybe_done |= matches!(error, CallError::Unanswered { .. });
+                    maybe_done |= matches!(error, CallError::NoResponse { .. });
                     search.record_error(with_causes(&error));
                 }
             }
             if clock::now() >= deadline {
                 return Err(search.timeout_failure(maybe_done));
             }
-            if search.hint.is_none() && !search.has_met {
-                self.learn_members(&mut search).await;
+            if search.hint.is_none() && !search.has_member_list {
+                self.discover_members(&mut search).await;
             }
         }
     }
@@ -166,7 +166,7 @@ impl ClusterAdminClient {
         is_it: impl Fn(&StatusReport) -> bool,
     ) -> Result<StatusReport, Failure> {
         let deadline = clock::now() + OPERATION_TIMEOUT;
-        let mut search = LeaderSearch::new(&self.doors);
+        let mut search = LeaderSearch::new(&self.seed_addresses);
         loop {
             let address = search.next().await;
             match self.status(&address, ExpectedPeer::default()).await {
@@ -181,21 +181,21 @@ impl ClusterAdminClient {
                         None => search.record_error("no leader is known".to_owned()),
                     }
                 }
-                Err(obstacle) => search.record_error(obstacle.sentence),
+                Err(obstacle) => search.record_error(obstacle.details),
             }
             if clock::now() >= deadline {
                 return Err(Failure::Unknown(format!(
                     "{what} within {} s ({}); check `rnacos cluster status` and run the command again",
                     OPERATION_TIMEOUT.as_secs(),
-                    search.last_obstacle
+                    search.last_error
                 )));
             }
         }
     }
 
     /// Adds all members to the search, so that the leader can still be found if the first node fails.
-    async fn learn_members(&self, search: &mut LeaderSearch) {
-        for address in search.known.clone() {
+    async fn discover_members(&self, search: &mut LeaderSearch) {
+        for address in search.addresses.clone() {
             if let Ok(report) = self.status(&address, ExpectedPeer::default()).await {
                 search.add_members(&report);
                 return;
@@ -207,17 +207,17 @@ impl ClusterAdminClient {
 /// Selects the next node to call: the one reported to be the leader, otherwise all known members in turn.
 struct LeaderSearch {
     /// Known addresses. Never empty.
-    known: Vec<String>,
+    addresses: Vec<String>,
     /// Number of addresses from `known` that were tried in round-robin order.
-    turn: usize,
+    attempts: usize,
     /// Address reported to be the leader's. It is tried next, without a pause.
     hint: Option<String>,
     /// Number of consecutive redirects followed. Limited, because two nodes that report each other as the leader would
     /// cause a busy loop.
-    hops: usize,
-    last_obstacle: String,
+    redirects: usize,
+    last_error: String,
     /// Whether the member list was read from a status response, and not only from the settings.
-    has_met: bool,
+    has_member_list: bool,
 }
 
 const REDIRECTS_MAX: usize = 3;
@@ -225,12 +225,12 @@ const REDIRECTS_MAX: usize = 3;
 impl LeaderSearch {
     fn new(servers: &[String]) -> LeaderSearch {
         LeaderSearch {
-            known: servers.to_vec(),
-            turn: 0,
+            addresses: servers.to_vec(),
+            attempts: 0,
             hint: None,
-            hops: 0,
-            last_obstacle: "no node was contacted".to_owned(),
-            has_met: false,
+            redirects: 0,
+            last_error: "no node was contacted".to_owned(),
+            has_member_list: false,
         }
     }
 
@@ -238,22 +238,22 @@ impl LeaderSearch {
     /// leader.
     async fn next(&mut self) -> String {
         if let Some(hint) = self.hint.take()
-            && self.hops < REDIRECTS_MAX
+            && self.redirects < REDIRECTS_MAX
         {
-            self.hops += 1;
+            self.redirects += 1;
             return hint;
         }
-        self.hops = 0;
-        if self.turn > 0 {
+        self.redirects = 0;
+        if self.attempts > 0 {
             sleep(RETRY_DELAY).await;
         }
-        let place = self.turn % self.known.len().max(1);
-        self.turn += 1;
-        self.known.get(place).cloned().unwrap_or_default()
+        let place = self.attempts % self.addresses.len().max(1);
+        self.attempts += 1;
+        self.addresses.get(place).cloned().unwrap_or_default()
     }
 
     fn follow_redirect(&mut self, leader: &Member) {
-        self.last_obstacle = format!(
+        self.last_error = format!(
             "node {} at {} is reported to be the leader",
             leader.id, leader.address
         );
@@ -261,28 +261,28 @@ impl LeaderSearch {
     }
 
     fn add_members(&mut self, report: &StatusReport) {
-        self.has_met = true;
+        self.has_member_list = true;
         for member in report.status.configuration.members.values() {
-            if !self.known.contains(&member.address) {
-                self.known.push(member.address.clone());
+            if !self.addresses.contains(&member.address) {
+                self.addresses.push(member.address.clone());
             }
         }
     }
 
     /// Pauses and then tries the same address again.
     async fn retry_same_address(&mut self, address: String) {
-        self.last_obstacle = "the operation is in progress".to_owned();
+        self.last_error = "the operation is in progress".to_owned();
         sleep(RETRY_DELAY).await;
         self.hint = Some(address);
-        self.hops = 0;
+        self.redirects = 0;
     }
 
     fn record_error(&mut self, obstacle: String) {
-        self.last_obstacle = obstacle;
+        self.last_error = obstacle;
     }
 
     fn timeout_failure(self, maybe_done: bool) -> Failure {
-        let obstacle = self.last_obstacle;
+        let obstacle = self.last_error;
         let within = OPERATION_TIMEOUT.as_secs();
         if maybe_done {
             return Failure::Unknown(format!(
@@ -290,10 +290,10 @@ impl LeaderSearch {
                  cluster status`; it is safe to run the command again"
             ));
         }
-        Failure::NotDone(format!(
+        Failure::Failed(format!(
             "no leader found within {within} s at {} ({obstacle}); nothing was changed. Start enough members for a \
              quorum, or specify a running member with --at HOST:PORT, using its gRPC port (HTTP port + 1000)",
-            self.known.join(", ")
+            self.addresses.join(", ")
         ))
     }
 }
@@ -305,7 +305,7 @@ pub(super) fn reported_leader(report: &StatusReport) -> Option<&Member> {
 }
 
 /// Returns a target that matches only this member of this cluster.
-pub(super) fn exact_target(report: &StatusReport, id: NodeId) -> ExpectedPeer {
+pub(super) fn member_rpc_target(report: &StatusReport, id: NodeId) -> ExpectedPeer {
     let member = report.status.configuration.members.get(&id);
     ExpectedPeer {
         cluster_id: report.identity.cluster_id,

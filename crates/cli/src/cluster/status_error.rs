@@ -11,14 +11,14 @@ use engine::error::with_causes;
 pub(super) struct StatusError {
     pub(super) kind: StatusErrorKind,
     /// Error details to show to the operator.
-    pub(super) sentence: String,
+    pub(super) details: String,
 }
 
 /// Kind of a [`StatusError`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum StatusErrorKind {
     /// No response from the node's address.
-    Silent,
+    Unreachable,
     /// The node is starting or stopping.
     Busy,
     /// The node has a different cluster token, or only one side has a token.
@@ -36,13 +36,13 @@ pub(super) enum StatusErrorKind {
 impl StatusErrorKind {
     /// Whether the node responded but rejected the request.
     pub(super) fn is_rejection(self) -> bool {
-        self != StatusErrorKind::Silent
+        self != StatusErrorKind::Unreachable
     }
 
     /// Value for the STATE column.
-    pub(super) fn state(self) -> &'static str {
+    pub(super) fn state_label(self) -> &'static str {
         match self {
-            StatusErrorKind::Silent => "unreachable",
+            StatusErrorKind::Unreachable => "unreachable",
             StatusErrorKind::Busy => "starting or stopping",
             StatusErrorKind::Token => "refuses: other token",
             StatusErrorKind::Tls => "refuses: TLS",
@@ -55,23 +55,23 @@ impl StatusErrorKind {
     fn from_call_error(error: &CallError) -> StatusErrorKind {
         let error = match error {
             CallError::Dial(error) => error,
-            CallError::Answer(_) => return StatusErrorKind::Version,
-            CallError::Unanswered { .. } => return StatusErrorKind::Silent,
+            CallError::InvalidResponse(_) => return StatusErrorKind::Version,
+            CallError::NoResponse { .. } => return StatusErrorKind::Unreachable,
         };
         match error {
             DialError::TokenNeeded { .. } => StatusErrorKind::Token,
             DialError::Tls { .. } => StatusErrorKind::Tls,
             DialError::Handshake { source, .. } => match source {
-                HandshakeError::Refused(refused) => StatusErrorKind::from_rejection(refused),
-                HandshakeError::Unproved => StatusErrorKind::Token,
-                HandshakeError::NoAcceptor => StatusErrorKind::Silent,
+                HandshakeError::Refused(rejected) => StatusErrorKind::from_rejection(rejected),
+                HandshakeError::ServerUnauthenticated => StatusErrorKind::Token,
+                HandshakeError::NoAcceptor => StatusErrorKind::Unreachable,
             },
-            _ => StatusErrorKind::Silent,
+            _ => StatusErrorKind::Unreachable,
         }
     }
 
-    fn from_rejection(refused: &HandshakeRejection) -> StatusErrorKind {
-        match refused {
+    fn from_rejection(rejected: &HandshakeRejection) -> StatusErrorKind {
+        match rejected {
             HandshakeRejection::LoopbackOnly
             | HandshakeRejection::TokenUnset
             | HandshakeRejection::TokenMissing
@@ -87,8 +87,8 @@ impl StatusErrorKind {
             | HandshakeRejection::OtherNode { .. }
             | HandshakeRejection::OtherIncarnation { .. }
             | HandshakeRejection::SameNode(_)
-            | HandshakeRejection::Twice { .. }
-            | HandshakeRejection::OldCopy { .. } => StatusErrorKind::OtherNode,
+            | HandshakeRejection::DuplicateProcess { .. }
+            | HandshakeRejection::StaleDataDirectory { .. } => StatusErrorKind::OtherNode,
         }
     }
 }
@@ -97,13 +97,13 @@ impl From<CallError> for StatusError {
     fn from(error: CallError) -> StatusError {
         StatusError {
             kind: StatusErrorKind::from_call_error(&error),
-            sentence: with_causes(&error),
+            details: with_causes(&error),
         }
     }
 }
 
 impl fmt::Display for StatusError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.sentence)
+        f.write_str(&self.details)
     }
 }

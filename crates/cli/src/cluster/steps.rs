@@ -15,7 +15,7 @@ use engine::cluster::{Call, CallRejection, CallRejectionReason, ExpectedPeer, St
 pub(super) async fn add(operator: &ClusterAdminClient, id: u64, address: &str) -> Result<String, Failure> {
     let leader = leader_status(operator).await?;
     let Some(known) = leader.status.configuration.members.get(&NodeId(id)) else {
-        return Err(Failure::NotDone(
+        return Err(Failure::Failed(
             join_instructions(operator, &leader, id, address).await,
         ));
     };
@@ -29,7 +29,7 @@ pub(super) async fn add(operator: &ClusterAdminClient, id: u64, address: &str) -
         ..ExpectedPeer::default()
     };
     if let Err(obstacle) = operator.status(address, target).await {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "node {id} is a member at {} and is not responding at {address} ({obstacle}); nothing was changed. Start \
              it with RNACOS_RAFT_NODE_ADDR={address}, and it reports its new address to the cluster automatically",
             known.address
@@ -47,7 +47,7 @@ pub(super) async fn add(operator: &ClusterAdminClient, id: u64, address: &str) -
             "changed the address of node {id} to {address} (was {})",
             known.address
         )),
-        LeaderResponse::Refused { refused, .. } => Err(rejection_failure(&refused)),
+        LeaderResponse::Rejected { rejection, .. } => Err(rejection_failure(&rejection)),
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<Str
     let id = NodeId(id);
     if !leader.status.configuration.members.contains_key(&id) {
         let members = format_member_ids(&leader);
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "node {id} is not a member of this cluster (members: {members}); nothing was changed"
         )));
     }
@@ -96,11 +96,11 @@ pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<Str
     match operator.call_leader(&Call::Change(Change::Remove(id))).await? {
         LeaderResponse::Done => {}
         // An earlier attempt of this command removed the member, but the response was lost.
-        LeaderResponse::Refused {
-            refused,
+        LeaderResponse::Rejected {
+            rejection,
             maybe_done: true,
-        } if refused.why == CallRejectionReason::Core(Refusal::UnknownMember(id)) => {}
-        LeaderResponse::Refused { refused, .. } => return Err(rejection_failure(&refused)),
+        } if rejection.reason == CallRejectionReason::Core(Refusal::UnknownMember(id)) => {}
+        LeaderResponse::Rejected { rejection, .. } => return Err(rejection_failure(&rejection)),
     }
     let is_out = |report: &StatusReport| {
         let configuration = &report.status.configuration;
@@ -140,7 +140,7 @@ pub(super) async fn transfer(operator: &ClusterAdminClient, id: Option<u64>) -> 
     }
     match operator.call_leader(&Call::Transfer(to)).await? {
         LeaderResponse::Done => {}
-        LeaderResponse::Refused { refused, .. } => return Err(rejection_failure(&refused)),
+        LeaderResponse::Rejected { rejection, .. } => return Err(rejection_failure(&rejection)),
     }
     let after = operator
         .wait_for_leader_status("the leader stepped down, but no new leader was found", |report| {
@@ -149,7 +149,7 @@ pub(super) async fn transfer(operator: &ClusterAdminClient, id: Option<u64>) -> 
         .await?;
     let now = after.identity.node_id;
     match to {
-        Some(to) if to != now => Err(Failure::NotDone(format!(
+        Some(to) if to != now => Err(Failure::Failed(format!(
             "node {now} won the election instead of node {to}; run the command again if node {to} must be the leader"
         ))),
         _ => Ok(format!(
@@ -162,12 +162,12 @@ pub(super) async fn transfer(operator: &ClusterAdminClient, id: Option<u64>) -> 
 /// The status of the leader.
 async fn leader_status(operator: &ClusterAdminClient) -> Result<StatusReport, Failure> {
     // Fails immediately with a suitable message if no member responds.
-    let first = operator.first_status().await?;
+    let first = operator.status_from_any_seed().await?;
     if first.status.role == RoleKind::Leader {
         return Ok(first);
     }
     if let Some(sentence) = lost_majority_advice(operator, &first).await {
-        return Err(Failure::NotDone(format!("nothing was changed: {sentence}")));
+        return Err(Failure::Failed(format!("nothing was changed: {sentence}")));
     }
     match operator
         .wait_for_leader_status("no leader was found", |report| {
@@ -175,7 +175,7 @@ async fn leader_status(operator: &ClusterAdminClient) -> Result<StatusReport, Fa
         })
         .await
     {
-        Err(Failure::Unknown(_)) => Err(Failure::NotDone(format!(
+        Err(Failure::Unknown(_)) => Err(Failure::Failed(format!(
             "node {} is responding but has no leader; nothing was changed. Start enough members for a quorum and \
              check `rnacos cluster status`",
             first.identity.node_id
@@ -184,8 +184,8 @@ async fn leader_status(operator: &ClusterAdminClient) -> Result<StatusReport, Fa
     }
 }
 
-fn rejection_failure(refused: &CallRejection) -> Failure {
-    Failure::NotDone(format!("{}; nothing was changed", refused.sentence))
+fn rejection_failure(rejected: &CallRejection) -> Failure {
+    Failure::Failed(format!("{}; nothing was changed", rejected.sentence))
 }
 
 fn format_member_ids(report: &StatusReport) -> String {

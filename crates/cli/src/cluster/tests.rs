@@ -15,14 +15,14 @@ use engine::cluster::{Divergence, Identity, StatusReport};
 
 #[test]
 fn healthy_cluster_prints_only_table() {
-    let leader = report(1, RoleKind::Leader);
+    let leader = status_report(1, RoleKind::Leader);
     let view = build_cluster_view(
         &leader,
         &leader,
         &successful_reports([
             leader.clone(),
-            report(2, RoleKind::Follower),
-            report(3, RoleKind::Follower),
+            status_report(2, RoleKind::Follower),
+            status_report(3, RoleKind::Follower),
         ]),
     );
     assert!(view.is_healthy());
@@ -45,7 +45,7 @@ ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 
 #[test]
 fn problems_are_reported_with_advice() {
-    let mut leader = report(1, RoleKind::Leader);
+    let mut leader = status_report(1, RoleKind::Leader);
     leader.status.configuration.voters.remove(&NodeId(3));
     leader.status.peers = vec![PeerStatus {
         id: NodeId(3),
@@ -57,13 +57,13 @@ fn problems_are_reported_with_advice() {
         suspect: false,
         space: DiskSpaceLevel::Low,
     }];
-    let mut suspect = report(2, RoleKind::Follower);
+    let mut suspect = status_report(2, RoleKind::Follower);
     suspect.status.suspicion = Some(Boot(4));
     let mut reports = successful_reports([leader.clone(), suspect]);
     reports.push((
         member(3),
         Err(status_error(
-            StatusErrorKind::Silent,
+            StatusErrorKind::Unreachable,
             "node-3:9848 cannot be reached: refused",
         )),
     ));
@@ -92,9 +92,9 @@ remove 3`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR 
 
 #[test]
 fn removed_node_and_missing_leader_are_reported() {
-    let mut base = report(1, RoleKind::Follower);
+    let mut base = status_report(1, RoleKind::Follower);
     base.status.leader = None;
-    let mut removed = report(4, RoleKind::PreCandidate);
+    let mut removed = status_report(4, RoleKind::PreCandidate);
     removed.status.leader = None;
     let view = build_cluster_view(&removed, &base, &successful_reports([base.clone()]));
     assert_eq!(view.leader, None);
@@ -110,10 +110,10 @@ fn removed_node_and_missing_leader_are_reported() {
 
 #[test]
 fn lost_majority_prints_recovery_steps() {
-    let mut base = report(1, RoleKind::Follower);
+    let mut base = status_report(1, RoleKind::Follower);
     base.status.leader = None;
     let mut reports = successful_reports([base.clone()]);
-    let silent = || Err(status_error(StatusErrorKind::Silent, "refused"));
+    let silent = || Err(status_error(StatusErrorKind::Unreachable, "refused"));
     reports.extend([(member(2), silent()), (member(3), silent())]);
     let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("(missing: node 2, 3)"), "{text}");
@@ -121,7 +121,7 @@ fn lost_majority_prints_recovery_steps() {
     assert!(text.contains("recover force-single"), "{text}");
     assert!(!text.contains("cluster remove"), "{text}");
     // The other nodes have continued without this node, so the advice must not make it form a second cluster.
-    base.left_behind = Some("node 3 has left".to_owned());
+    base.recovered_peer_warning = Some("node 3 has left".to_owned());
     *reports.first_mut().expect("node 1") = (member(1), Ok(base.clone()));
     let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("abandoned: node 3 has left"), "{text}");
@@ -131,7 +131,7 @@ fn lost_majority_prints_recovery_steps() {
 /// Node 2 was restarted with wrong settings. The others are running, reject it, and form a cluster without it.
 #[test]
 fn rejecting_node_is_not_reported_as_unresponsive() {
-    let mut odd = report(2, RoleKind::PreCandidate);
+    let mut odd = status_report(2, RoleKind::PreCandidate);
     odd.status.leader = None;
     for (kind, setting) in [
         (StatusErrorKind::Token, "set RNACOS_CLUSTER_TOKEN on node 2"),
@@ -150,8 +150,8 @@ fn rejecting_node_is_not_reported_as_unresponsive() {
         assert!(!text.contains("remove"), "{text}");
     }
     // The same query on another node, which is in contact with the leader.
-    let leader = report(1, RoleKind::Leader);
-    let mut reports = successful_reports([leader.clone(), report(3, RoleKind::Follower)]);
+    let leader = status_report(1, RoleKind::Leader);
+    let mut reports = successful_reports([leader.clone(), status_report(3, RoleKind::Follower)]);
     reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
     let text = build_cluster_view(&leader, &leader, &reports).to_string();
     assert!(text.contains("refuses: other token"), "{text}");
@@ -166,11 +166,11 @@ fn rejecting_node_is_not_reported_as_unresponsive() {
 /// reachable.
 #[test]
 fn recovery_is_advised_only_if_no_missing_voter_is_reachable() {
-    let mut base = report(1, RoleKind::Follower);
+    let mut base = status_report(1, RoleKind::Follower);
     base.status.leader = None;
     let mut reports = successful_reports([base.clone()]);
     reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
-    reports.push((member(3), Err(status_error(StatusErrorKind::Silent, "refused"))));
+    reports.push((member(3), Err(status_error(StatusErrorKind::Unreachable, "refused"))));
     let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("the same value on all nodes"), "{text}");
     assert!(text.contains("node 3 is not responding"), "{text}");
@@ -180,9 +180,9 @@ fn recovery_is_advised_only_if_no_missing_voter_is_reachable() {
 /// The command reaches a follower, but not the leader. No data is lost.
 #[test]
 fn leader_reachable_only_by_followers_is_not_reported_lost() {
-    let base = report(2, RoleKind::Follower);
+    let base = status_report(2, RoleKind::Follower);
     let mut reports = successful_reports([base.clone()]);
-    let silent = || Err(status_error(StatusErrorKind::Silent, "no route"));
+    let silent = || Err(status_error(StatusErrorKind::Unreachable, "no route"));
     reports.extend([(member(1), silent()), (member(3), silent())]);
     let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(
@@ -200,7 +200,7 @@ fn leader_reachable_only_by_followers_is_not_reported_lost() {
 /// help.
 #[test]
 fn suspect_majority_is_reported_as_one_problem() {
-    let mut reports = [1, 2, 3].map(|id| report(id, RoleKind::Follower));
+    let mut reports = [1, 2, 3].map(|id| status_report(id, RoleKind::Follower));
     for report in &mut reports {
         report.status.leader = None;
     }
@@ -222,9 +222,9 @@ fn suspect_majority_is_reported_as_one_problem() {
         "{step}"
     );
     // If the third node is down, it may be the one with the complete data.
-    let mut base = report(1, RoleKind::Follower);
+    let mut base = status_report(1, RoleKind::Follower);
     (base.status.leader, base.status.suspicion) = (None, Some(Boot(4)));
-    reports[2].1 = Err(status_error(StatusErrorKind::Silent, "refused"));
+    reports[2].1 = Err(status_error(StatusErrorKind::Unreachable, "refused"));
     let attention = build_cluster_view(&base, &base, &reports).attention;
     assert!(
         attention[1].contains("Start node 3 with its existing data"),
@@ -236,21 +236,21 @@ fn suspect_majority_is_reported_as_one_problem() {
 fn json_output_and_exit_code_match_outcome() {
     let cases = [
         (Ok(ClusterOutcome::Done("node 3 leads".to_owned())), "done", 0),
-        (Err(Failure::NotDone("no".to_owned())), "not-done", 1),
+        (Err(Failure::Failed("no".to_owned())), "not-done", 1),
         (Err(Failure::Unknown("perhaps".to_owned())), "unknown", 3),
     ];
-    for (answer, outcome, code) in cases {
-        assert_eq!(outcome_exit_code(&answer) as u8, code);
-        let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
+    for (response, outcome, code) in cases {
+        assert_eq!(outcome_exit_code(&response) as u8, code);
+        let json: serde_json::Value = serde_json::from_str(&to_json(&response)).expect("JSON");
         assert_eq!(json["outcome"], outcome);
     }
-    let leader = report(1, RoleKind::Leader);
-    let answer = Ok(ClusterOutcome::View(Box::new(build_cluster_view(
+    let leader = status_report(1, RoleKind::Leader);
+    let response = Ok(ClusterOutcome::View(Box::new(build_cluster_view(
         &leader,
         &leader,
         &successful_reports([leader.clone()]),
     ))));
-    let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
+    let json: serde_json::Value = serde_json::from_str(&to_json(&response)).expect("JSON");
     assert_eq!(json["leader"], 1);
     assert_eq!(json["members"][0]["role"], "leader");
 }
@@ -258,12 +258,12 @@ fn json_output_and_exit_code_match_outcome() {
 /// A certificate that expires in ten days must not block an upgrade that waits for exit code 0.
 #[test]
 fn notices_are_shown_without_affecting_health() {
-    let mut leader = report(1, RoleKind::Leader);
+    let mut leader = status_report(1, RoleKind::Leader);
     leader.notices = vec![
         "the API token ci ends".to_owned(),
         "node 1: a certificate ends".to_owned(),
     ];
-    let mut follower = report(2, RoleKind::Follower);
+    let mut follower = status_report(2, RoleKind::Follower);
     follower.notices = vec!["the API token ci ends".to_owned()];
     let shown = build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower]));
     assert!(shown.is_healthy());
@@ -272,21 +272,21 @@ fn notices_are_shown_without_affecting_health() {
         text.ends_with("ok\n\n- node 1: a certificate ends\n- the API token ci ends\n"),
         "{text}"
     );
-    let answer = Ok(ClusterOutcome::View(Box::new(shown)));
-    assert_eq!(outcome_exit_code(&answer) as u8, 0);
-    let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
+    let response = Ok(ClusterOutcome::View(Box::new(shown)));
+    assert_eq!(outcome_exit_code(&response) as u8, 0);
+    let json: serde_json::Value = serde_json::from_str(&to_json(&response)).expect("JSON");
     assert_eq!(json["notices"][1], "the API token ci ends");
 }
 
 #[test]
 fn limit_usage_and_failure_headroom_are_shown() {
     use engine::capacity::LimitUsage;
-    let (mut leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
-    leader.shares = vec![
+    let (mut leader, mut follower) = (status_report(1, RoleKind::Leader), status_report(2, RoleKind::Follower));
+    leader.limit_usage = vec![
         LimitUsage::new(LimitUsage::MEMORY, 1, 4),
         LimitUsage::new(LimitUsage::CONNECTIONS, 70, 100),
     ];
-    follower.shares = vec![LimitUsage::new(LimitUsage::CONNECTIONS, 40, 100)];
+    follower.limit_usage = vec![LimitUsage::new(LimitUsage::CONNECTIONS, 40, 100)];
     let shown = build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower]));
     assert!(shown.is_healthy());
     let text = shown.to_string();
@@ -297,7 +297,7 @@ fn limit_usage_and_failure_headroom_are_shown() {
 
 #[test]
 fn dns_line_is_shown_for_members_with_dns_port() {
-    let (leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
+    let (leader, mut follower) = (status_report(1, RoleKind::Leader), status_report(2, RoleKind::Follower));
     follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
     let text =
         build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower])).to_string();
@@ -305,9 +305,9 @@ fn dns_line_is_shown_for_members_with_dns_port() {
     assert!(text.ends_with(expected), "{text}");
 }
 
-fn status_error(kind: StatusErrorKind, sentence: &str) -> StatusError {
-    let sentence = sentence.to_owned();
-    StatusError { kind, sentence }
+fn status_error(kind: StatusErrorKind, details: &str) -> StatusError {
+    let details = details.to_owned();
+    StatusError { kind, details }
 }
 
 fn successful_reports<const N: usize>(reports: [StatusReport; N]) -> MemberReports {
@@ -323,10 +323,10 @@ fn divergence_is_reported_once_with_diverged_member() {
         from: from.iter().copied().map(NodeId).collect(),
         from_majority,
         since: Index(30),
-        equal: Index(29),
+        last_equal_index: Index(29),
     };
     let mut reports = [1, 2, 3].map(|id| {
-        report(
+        status_report(
             id,
             if id == 1 {
                 RoleKind::Leader
@@ -367,7 +367,7 @@ fn member(id: u64) -> Member {
     }
 }
 
-fn report(id: u64, role: RoleKind) -> StatusReport {
+fn status_report(id: u64, role: RoleKind) -> StatusReport {
     let members: BTreeMap<_, _> = [1, 2, 3].map(|id| (NodeId(id), member(id))).into();
     StatusReport {
         identity: Identity {
@@ -401,8 +401,8 @@ fn report(id: u64, role: RoleKind) -> StatusReport {
         dns: None,
         replica_state: None,
         quarantined_logs: Vec::new(),
-        shares: Vec::new(),
-        left_behind: None,
+        limit_usage: Vec::new(),
+        recovered_peer_warning: None,
         divergences: Vec::new(),
     }
 }

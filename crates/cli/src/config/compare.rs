@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::output::field;
+use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Output};
 
 /// Configs per request.
@@ -42,12 +42,12 @@ pub(super) async fn list(
                 ("pageSize", size),
             ];
             let params = params.each_ref().map(|(name, value)| (*name, value.as_str()));
-            let mut answer = context
+            let mut response = context
                 .client
                 .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
-            has_unknown = answer.get("unknown").and_then(Value::as_u64) > Some(0);
-            let items = answer.pointer_mut("/configs/pageItems").map(Value::take);
+            has_unknown = response.get("unknown").and_then(Value::as_u64) > Some(0);
+            let items = response.pointer_mut("/configs/pageItems").map(Value::take);
             let Some(Value::Array(items)) = items else { break };
             let is_last = items.len() < PAGE_SIZE;
             found.extend(items);
@@ -56,14 +56,14 @@ pub(super) async fn list(
             }
         }
     }
-    let rows: Vec<_> = found.iter().map(|config| row(config, namespaces)).collect();
+    let rows: Vec<_> = found.iter().map(|config| comparison_row(config, namespaces)).collect();
     let head = ["GROUP", "DATA ID", "STATE", "TEXTS"];
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
 /// Formats a row such as `test=A prod=B`, where equal letters mean equal content. `-` means that the config is missing,
 /// and `?` that the user may not read it.
-fn row(config: &Value, namespaces: &[String]) -> [String; 4] {
+fn comparison_row(config: &Value, namespaces: &[String]) -> [String; 4] {
     let cells = config.get("cells").and_then(Value::as_array);
     let unreadable = config.get("unreadable").and_then(Value::as_array);
     let mut known: Vec<&str> = Vec::new();
@@ -88,9 +88,9 @@ fn row(config: &Value, namespaces: &[String]) -> [String; 4] {
         });
     let texts: Vec<_> = texts.collect();
     [
-        field(config, "groupName"),
-        field(config, "dataId"),
-        field(config, "state"),
+        field_or_empty(config, "groupName"),
+        field_or_empty(config, "dataId"),
+        field_or_empty(config, "state"),
         texts.join(" "),
     ]
 }
@@ -107,7 +107,7 @@ mod tests {
         let config =
             json!({"groupName": "g", "dataId": "d", "state": "missing", "cells": cells, "unreadable": [4]});
         assert_eq!(
-            row(&config, &namespaces),
+            comparison_row(&config, &namespaces),
             ["g", "d", "missing", "dev=A test=B prod=A old=- closed=?"]
         );
     }

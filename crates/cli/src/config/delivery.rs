@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{full_name, key};
+use super::{full_name, config_key};
 use crate::arguments::config::ConfigName;
 use crate::hints::missing_config_message;
 use crate::output::warn;
@@ -18,10 +18,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
 pub(super) async fn list(mut context: Context, name: &ConfigName) -> CommandResult {
-    let found = context.client.listeners(key(name)).await?;
-    let is_missing = context.client.config(key(name)).await?.is_none();
+    let found = context.client.listeners(config_key(name)).await?;
+    let is_missing = context.client.config(config_key(name)).await?.is_none();
     if is_missing {
-        warn(missing_config_message(&mut context.client, key(name)).await);
+        warn(missing_config_message(&mut context.client, config_key(name)).await);
     }
     for node in &found.silent {
         warn(format!(

@@ -8,12 +8,12 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use self::metadata::MetadataFile;
-use crate::arguments::config::{DirectoryOptions, Excluded};
-use crate::arguments::server::Server;
+use crate::arguments::config::{DirectoryOptions, ExcludePatterns};
+use crate::arguments::server::ConnectionArgs;
 use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_messages};
 use crate::config::text_file::{decode, read_config};
-use crate::config::tree::{CaseInsensitiveNames, ConfigFile, Tree, is_valid_file_name, write_file};
-use crate::confirm::{Confirmer, confirm};
+use crate::config::tree::{CaseInsensitiveNames, ConfigFile, ConfigDirListing, is_valid_file_name, write_file};
+use crate::confirm::{ConfirmationSource, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Exit, Failure, Output};
 use client::{Attributes, ListedConfig, ReleaseOptions};
@@ -24,16 +24,16 @@ pub(super) async fn push(
     context: Context,
     dir: &Path,
     message: &str,
-    route: &ReleaseOptions,
+    release_options: &ReleaseOptions,
     options: &DirectoryOptions,
 ) -> CommandResult {
-    let (tree, list) = (Tree::read(dir)?, MetadataFile::read(dir)?);
+    let (tree, list) = (ConfigDirListing::read(dir)?, MetadataFile::read(dir)?);
     if options.prune {
         check_safe_to_prune(dir, &tree)?;
     }
     if tree.configs.is_empty() && !tree.misplaced.is_empty() {
         let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "no configs found in {}; expected files at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml:\n{}",
             dir.display(),
             misplaced.join("\n")
@@ -52,10 +52,10 @@ pub(super) async fn push(
                 continue;
             }
         };
-        if !file.converted.is_empty() {
+        if !file.conversion.is_empty() {
             notes.push(format!(
                 "! {group}/{data_id}: the file is read {}\n",
-                file.converted
+                file.conversion
             ));
         }
         let listed = list.get(&format!("{group}/{data_id}")).cloned();
@@ -74,7 +74,7 @@ pub(super) async fn push(
         });
     }
     if !wrong.is_empty() {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "nothing was changed:\n{}",
             wrong.join("\n")
         )));
@@ -82,7 +82,7 @@ pub(super) async fn push(
     let how = PlanOptions {
         message,
         prune: options.prune.then_some(&options.excluded),
-        route,
+        release_options,
         yes: options.yes,
     };
     publish_with_messages(context, &options.namespace, wanted, how, &notes.concat()).await
@@ -90,9 +90,9 @@ pub(super) async fn push(
 
 /// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
 pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
-    let tree = Tree::read(dir)?;
+    let tree = ConfigDirListing::read(dir)?;
     if !tree.broken_links.is_empty() {
-        return Err(Failure::NotDone(tree.broken_links.join("\n")));
+        return Err(Failure::Failed(tree.broken_links.join("\n")));
     }
     // A push creates the namespace only if there is a config to publish.
     if !namespace_exists(&mut context, namespace).await? {
@@ -102,15 +102,15 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
     let options = DirectoryOptions {
         namespace: namespace.to_owned(),
         prune: false,
-        excluded: Excluded::default(),
+        excluded: ExcludePatterns::default(),
         dry_run: false,
         yes: true,
-        server: Server::default(),
+        server: ConnectionArgs::default(),
     };
     let pushed = push(context, dir, "", &ReleaseOptions::default(), &options).await?;
     let report = String::from_utf8_lossy(&pushed.text);
-    if pushed.exit != Exit::Done {
-        return Err(Failure::NotDone(report.into_owned()));
+    if pushed.exit != Exit::Success {
+        return Err(Failure::Failed(report.into_owned()));
     }
     report
         .lines()
@@ -129,11 +129,11 @@ fn attributes_from_metadata(listed: &model::Attributes) -> Attributes {
 
 /// Checks that the directory is a safe basis for pruning. A directory with a different layout, or one left empty by a
 /// failed checkout, would delete configs unintentionally.
-fn check_safe_to_prune(dir: &Path, tree: &Tree) -> Result<(), Failure> {
+fn check_safe_to_prune(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failure> {
     let nothing = "nothing was changed";
     if !tree.misplaced.is_empty() {
         let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "{nothing}: with --prune, {} must contain only configs at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. \
              Move these files, or prefix their names with a dot:\n{}",
             dir.display(),
@@ -141,7 +141,7 @@ fn check_safe_to_prune(dir: &Path, tree: &Tree) -> Result<(), Failure> {
         )));
     }
     if tree.configs.is_empty() {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "{nothing}: {} contains no configs, so --prune would delete all configs in the namespace",
             dir.display()
         )));
@@ -154,12 +154,12 @@ type GroupAndDataId = (String, String);
 
 /// The result of a pull so far.
 struct PullProgress {
-    list: MetadataFile,
-    spellings: Option<CaseInsensitiveNames>,
+    metadata: MetadataFile,
+    names: Option<CaseInsensitiveNames>,
     /// Report text: one line for each change, followed by the totals.
     report: String,
     written: usize,
-    equal: usize,
+    unchanged_count: usize,
     /// Whether at least one config could not be written.
     is_partial: bool,
 }
@@ -167,10 +167,10 @@ struct PullProgress {
 impl PullProgress {
     /// Whether this config can be stored in the directory. If not, the reason is added to the report.
     fn can_store_config(&mut self, (group, data_id): &GroupAndDataId) -> bool {
-        let why = if !is_valid_file_name(group) || !is_valid_file_name(data_id) {
+        let reason = if !is_valid_file_name(group) || !is_valid_file_name(data_id) {
             "not a valid file name; use --exclude to skip this config".to_owned()
         } else if let Some(other) = self
-            .spellings
+            .names
             .as_mut()
             .and_then(|it| it.reserve_names(group, data_id))
         {
@@ -179,7 +179,7 @@ impl PullProgress {
             return true;
         };
         self.is_partial = true;
-        self.report.push_str(&format!("! {group}/{data_id}: {why}\n"));
+        self.report.push_str(&format!("! {group}/{data_id}: {reason}\n"));
         false
     }
 }
@@ -189,7 +189,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     if there.is_empty() {
         check_namespace_exists(&mut context, options).await?;
     }
-    let list = MetadataFile::read(dir)?;
+    let metadata = MetadataFile::read(dir)?;
     let names = there
         .iter()
         .map(|it| (it.group.to_string(), it.data_id.to_string()));
@@ -204,11 +204,11 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         fs::create_dir_all(dir).map_err(Failure::file(dir))?;
     }
     let mut pulled = PullProgress {
-        list,
-        spellings: CaseInsensitiveNames::from_dir(dir)?,
+        metadata,
+        names: CaseInsensitiveNames::from_dir(dir)?,
         report: String::new(),
         written: 0,
-        equal: 0,
+        unchanged_count: 0,
         is_partial: false,
     };
     let progress = Progress::new(Some(there.len() as u64), Unit::Configs);
@@ -226,7 +226,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     drop(progress);
     // Written even after a failure: the files that were already written need their encrypted data keys.
     if !options.dry_run {
-        pulled.list.write(dir)?;
+        pulled.metadata.write(dir)?;
     }
     done?;
     for ((group, data_id), path) in &gone {
@@ -240,7 +240,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         options.namespace,
         pulled.written,
         gone.len(),
-        pulled.equal
+        pulled.unchanged_count
     ));
     Ok(Output::success(context.json, pulled.report).with_failure_exit_code(pulled.is_partial))
 }
@@ -249,12 +249,12 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
 async fn check_namespace_exists(context: &mut Context, options: &DirectoryOptions) -> Result<(), Failure> {
     let namespace = &options.namespace;
     if !namespace_exists(context, namespace).await? {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "namespace {namespace} not found; list namespaces with `rnacos namespace ls`"
         )));
     }
     if options.prune {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "nothing was changed: namespace {namespace} has no configs, so --prune would delete all files"
         )));
     }
@@ -292,16 +292,16 @@ async fn pull_config(
                 return Ok(());
             };
             if config.is_decrypted {
-                let why = "the config is encrypted on the server, but the file contains it in plain text";
-                pulled.report.push_str(&format!("! {shown}: {why}\n"));
+                let reason = "the config is encrypted on the server, but the file contains it in plain text";
+                pulled.report.push_str(&format!("! {shown}: {reason}\n"));
             }
             (Some(config.content), config.attributes)
         }
     };
     let Some(content) = content.filter(|content| !file_has_content(here.as_deref(), content)) else {
-        let differences = pulled.list.record_attributes(&name.0, &name.1, &attributes);
+        let differences = pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
         if differences.is_empty() {
-            pulled.equal += 1;
+            pulled.unchanged_count += 1;
         } else {
             pulled.written += 1;
             pulled
@@ -320,7 +320,7 @@ async fn pull_config(
     let sign = if here.is_some() { '~' } else { '+' };
     pulled.report.push_str(&format!("{sign} {shown}\n"));
     pulled.written += 1;
-    pulled.list.record_attributes(&name.0, &name.1, &attributes);
+    pulled.metadata.record_attributes(&name.0, &name.1, &attributes);
     if !options.dry_run {
         write_file(&path, &content)?;
     }
@@ -344,12 +344,12 @@ async fn files_to_prune(
         return Ok(gone);
     }
     let mut shown = String::new();
-    let files = Tree::read(dir)?.configs;
+    let files = ConfigDirListing::read(dir)?.configs;
     let names: Vec<_> = files
         .iter()
         .map(|file| (file.group.clone(), file.data_id.clone()))
         .collect();
-    options.excluded.warn_of_unmatched(names.iter().chain(there));
+    options.excluded.warn_of_unmatched_patterns(names.iter().chain(there));
     for file in files {
         let name = (file.group, file.data_id);
         if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {
@@ -363,7 +363,7 @@ async fn files_to_prune(
         }
     }
     if !gone.is_empty() && !options.dry_run && !options.yes {
-        confirm(&shown, Confirmer::Terminal)?;
+        confirm(&shown, ConfirmationSource::Terminal)?;
     }
     Ok(gone)
 }

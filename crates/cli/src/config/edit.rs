@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
 use crate::config::write::{ChangeOptions, ConfigOperation};
-use crate::config::{full_name, key, unified_diff};
+use crate::config::{full_name, config_key, unified_diff};
 use crate::{CommandResult, Context, Failure, profile, release};
 use client::{ClientError, Condition, Config, NewConfig, ReleaseResult};
 use domain::archive::infer_config_type_name;
@@ -16,9 +16,9 @@ use engine::platform;
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
 pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
-    let mut there = context.client.config(key(name)).await?;
+    let mut there = context.client.config(config_key(name)).await?;
     let file = EditorTempFile::new(&name.data_id)?;
-    let mut text = content(&there).to_owned();
+    let mut text = content_or_empty(&there).to_owned();
     let mut has_markers = false;
     loop {
         file.write(&text)?;
@@ -38,9 +38,9 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
         match merged {
             Ok(EditPublishOutcome::Done(sentence, released)) => {
                 file.remove();
-                return Ok(release::output(&context, sentence, &released));
+                return Ok(release::release_output(&context, sentence, &released));
             }
-            Ok(EditPublishOutcome::Overlaps(marked)) => {
+            Ok(EditPublishOutcome::MergeConflict(marked)) => {
                 text = marked;
                 has_markers = true;
             }
@@ -52,7 +52,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
 enum EditPublishOutcome {
     Done(String, ReleaseResult),
     /// The user and a concurrent writer changed the same lines. The content has both versions between conflict markers.
-    Overlaps(String),
+    MergeConflict(String),
 }
 
 /// Publishes the edited `text`, whose base version is `there`. Merges any changes that other users have
@@ -66,7 +66,7 @@ async fn publish(
 ) -> Result<EditPublishOutcome, Failure> {
     let mut was_merged = false;
     loop {
-        if text == content(there) {
+        if text == content_or_empty(there) {
             return Ok(EditPublishOutcome::Done(
                 format!("{} is unchanged", full_name(name)),
                 ReleaseResult::default(),
@@ -75,9 +75,9 @@ async fn publish(
         context.confirm_write(&format!(
             "{}\n{}",
             full_name(name),
-            unified_diff(content(there), text)
+            unified_diff(content_or_empty(there), text)
         ))?;
-        let refusal = match publish_if_unchanged(context, name, how, there.as_ref(), text).await {
+        let rejection = match publish_if_unchanged(context, name, how, there.as_ref(), text).await {
             Ok(released) => {
                 let mut sentence = how.outcome_message(name, ConfigOperation::Publish, &released);
                 if was_merged {
@@ -85,21 +85,21 @@ async fn publish(
                 }
                 return Ok(EditPublishOutcome::Done(sentence, released));
             }
-            Err(Failure::Client(ClientError::Conflict(why))) => why,
+            Err(Failure::Client(ClientError::Conflict(reason))) => reason,
             Err(failure) => return Err(failure),
         };
-        let now = context.client.config(key(name)).await?;
+        let now = context.client.config(config_key(name)).await?;
         if now == *there {
-            return Err(ClientError::Conflict(refusal).into());
+            return Err(ClientError::Conflict(rejection).into());
         }
-        let merged = diffy::merge(content(there), text, content(&now));
+        let merged = diffy::merge(content_or_empty(there), text, content_or_empty(&now));
         *there = now;
         match merged {
             Ok(merged) => {
                 *text = merged;
                 was_merged = true;
             }
-            Err(marked) => return Ok(EditPublishOutcome::Overlaps(marked)),
+            Err(marked) => return Ok(EditPublishOutcome::MergeConflict(marked)),
         }
     }
 }
@@ -112,7 +112,7 @@ async fn publish_if_unchanged(
     there: Option<&Config>,
     text: &str,
 ) -> Result<ReleaseResult, Failure> {
-    let now = context.client.config(key(name)).await?;
+    let now = context.client.config(config_key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
         return Err(ClientError::Conflict("the config was modified concurrently".to_owned()).into());
     }
@@ -129,7 +129,7 @@ async fn publish_if_unchanged(
     how.publish(context, name, new).await
 }
 
-fn content(config: &Option<Config>) -> &str {
+fn content_or_empty(config: &Option<Config>) -> &str {
     config
         .as_ref()
         .map(|config| config.content.as_str())
@@ -139,16 +139,16 @@ fn content(config: &Option<Config>) -> &str {
 /// A temporary file with the config content. Its directory is readable only by the user, because configs may contain
 /// passwords.
 struct EditorTempFile {
-    folder: PathBuf,
+    dir: PathBuf,
     path: PathBuf,
 }
 
 impl EditorTempFile {
     fn new(data_id: &str) -> Result<EditorTempFile, Failure> {
-        let folder = std::env::temp_dir().join(format!("rnacos-edit-{}", std::process::id()));
+        let dir = std::env::temp_dir().join(format!("rnacos-edit-{}", std::process::id()));
         storage::platform::private_dir_builder()
-            .create(&folder)
-            .map_err(Failure::file(&folder))?;
+            .create(&dir)
+            .map_err(Failure::file(&dir))?;
         // Editors recognise the format by the file extension.
         let name: String = data_id
             .chars()
@@ -161,10 +161,10 @@ impl EditorTempFile {
             })
             .collect();
         let path = match name.trim_start_matches('.') {
-            name if platform::is_valid_file_name(name) => folder.join(name),
-            name => folder.join(format!("_{}", name.trim_end_matches('.'))),
+            name if platform::is_valid_file_name(name) => dir.join(name),
+            name => dir.join(format!("_{}", name.trim_end_matches('.'))),
         };
-        Ok(EditorTempFile { folder, path })
+        Ok(EditorTempFile { dir, path })
     }
 
     fn write(&self, text: &str) -> Result<(), Failure> {
@@ -172,16 +172,16 @@ impl EditorTempFile {
     }
 
     /// Keeps the file after a failure and adds its path to the error, so that no edits are lost.
-    fn keep_after_failure(&self, why: &str) -> Failure {
-        Failure::NotDone(format!(
-            "{why}. Your changes are saved in {}",
+    fn keep_after_failure(&self, reason: &str) -> Failure {
+        Failure::Failed(format!(
+            "{reason}. Your changes are saved in {}",
             self.path.display()
         ))
     }
 
     fn remove(&self) {
         // If the directory cannot be deleted, its contents are still unreadable for other users.
-        drop(fs::remove_dir_all(&self.folder));
+        drop(fs::remove_dir_all(&self.dir));
     }
 }
 

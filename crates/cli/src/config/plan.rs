@@ -6,10 +6,10 @@ mod release;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::arguments::config::Excluded;
+use crate::arguments::config::ExcludePatterns;
 use crate::config::tree::is_valid_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{summary, unchecked_dry_run, unsupported_release_mode_error};
+use crate::release::{release_summary, local_dry_run_result, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
@@ -73,15 +73,15 @@ impl DesiredConfig {
 pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
     /// If set, all other configs that can be stored in a directory are deleted, except the excluded ones.
-    pub(crate) prune: Option<&'a Excluded>,
-    pub(crate) route: &'a ReleaseOptions,
+    pub(crate) prune: Option<&'a ExcludePatterns>,
+    pub(crate) release_options: &'a ReleaseOptions,
     pub(crate) yes: bool,
 }
 
 /// A config that exists and will be changed.
 struct ChangedConfig {
     desired: DesiredConfig,
-    there: ListedConfig,
+    current: ListedConfig,
     /// Describes a change that only affects attributes or invisible characters.
     note: String,
 }
@@ -91,18 +91,18 @@ struct ChangedConfig {
 struct PublishPlan {
     new: Vec<DesiredConfig>,
     changed: Vec<ChangedConfig>,
-    gone: Vec<ListedConfig>,
-    equal: usize,
+    deleted: Vec<ListedConfig>,
+    unchanged_count: usize,
     /// Configs that the server cannot store, with the reason.
-    left_out: Vec<String>,
+    skipped: Vec<String>,
 }
 
 impl PublishPlan {
-    async fn of(
+    async fn build(
         context: &mut Context,
         namespace: &str,
         wanted: Vec<DesiredConfig>,
-        prune: Option<&Excluded>,
+        prune: Option<&ExcludePatterns>,
     ) -> Result<PublishPlan, Failure> {
         let there = context.client.configs_with_attributes(namespace).await?;
         let there = there
@@ -110,7 +110,7 @@ impl PublishPlan {
             .map(|it| ((it.group.to_string(), it.data_id.to_string()), it));
         let mut there: BTreeMap<_, _> = there.collect();
         if let Some(excluded) = prune {
-            excluded.warn_of_unmatched(there.keys());
+            excluded.warn_of_unmatched_patterns(there.keys());
         }
         let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
         for (group, data_id) in firsts {
@@ -130,7 +130,7 @@ impl PublishPlan {
             }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
-                plan.left_out
+                plan.skipped
                     .push(format!("{}: {DATA_KEYS_UNSUPPORTED}", one.name()));
                 continue;
             }
@@ -145,7 +145,7 @@ impl PublishPlan {
                     && is_valid_file_name(&it.data_id)
                     && !excluded.contains(&it.group, &it.data_id)
             };
-            plan.gone = there.into_values().filter(can_be_held).collect();
+            plan.deleted = there.into_values().filter(can_be_held).collect();
         }
         Ok(plan)
     }
@@ -156,29 +156,29 @@ impl PublishPlan {
         context: &mut Context,
         namespace: &str,
         desired: DesiredConfig,
-        mut there: ListedConfig,
+        mut current: ListedConfig,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
         // Nacos list responses omit some fields.
-        if there.md5.is_none() || (has_attributes && there.attributes.is_none()) {
-            let key = (namespace, there.group.as_str(), there.data_id.as_str());
+        if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
+            let key = (namespace, current.group.as_str(), current.data_id.as_str());
             let known = context.client.config(key).await?.unwrap_or_default();
-            there.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
-            there.attributes = Some(Box::new(known.attributes));
+            current.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
+            current.attributes = Some(Box::new(known.attributes));
         }
-        let has_text = desired.has_same_content(&there);
-        let differences = match &there.attributes {
+        let has_text = desired.has_same_content(&current);
+        let differences = match &current.attributes {
             Some(known) if has_attributes => {
                 desired.attributes.clone().with_fallback(known).differences(known)
             }
             _ => Vec::new(),
         };
         if has_text && differences.is_empty() {
-            self.equal += 1;
+            self.unchanged_count += 1;
             return Ok(());
         }
         let has_own_key = desired.attributes.encrypted_data_key.is_some();
-        let is_encrypted = there
+        let is_encrypted = current
             .attributes
             .as_ref()
             .is_some_and(|known| known.is_encrypted());
@@ -187,15 +187,15 @@ impl PublishPlan {
         } else if is_encrypted && !has_own_key {
             "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {
-            let invisible = desired.invisible_difference(there.md5);
+            let invisible = desired.invisible_difference(current.md5);
             invisible.unwrap_or_default().to_owned()
         };
-        self.changed.push(ChangedConfig { desired, there, note });
+        self.changed.push(ChangedConfig { desired, current, note });
         Ok(())
     }
 
     fn write_count(&self) -> usize {
-        self.new.len() + self.changed.len() + self.gone.len()
+        self.new.len() + self.changed.len() + self.deleted.len()
     }
 
     /// Returns one line of text for each planned write.
@@ -209,10 +209,10 @@ impl PublishPlan {
             note => format!("~ {} ({note})\n", it.desired.name()),
         });
         let gone = self
-            .gone
+            .deleted
             .iter()
             .map(|it| format!("- {}/{}\n", it.group, it.data_id));
-        let left_out = self.left_out.iter().map(|it| format!("! {it}\n"));
+        let left_out = self.skipped.iter().map(|it| format!("! {it}\n"));
         new.chain(changed).chain(gone).chain(left_out).collect()
     }
 
@@ -221,11 +221,11 @@ impl PublishPlan {
             "{namespace}: {} new, {} changed, {} deleted, {} unchanged",
             self.new.len(),
             self.changed.len(),
-            self.gone.len(),
-            self.equal
+            self.deleted.len(),
+            self.unchanged_count
         );
-        if !self.left_out.is_empty() {
-            counts.push_str(&format!(", {} skipped", self.left_out.len()));
+        if !self.skipped.is_empty() {
+            counts.push_str(&format!(", {} skipped", self.skipped.len()));
         }
         counts
     }
@@ -238,27 +238,27 @@ impl PublishPlan {
         how: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
         let limits = context.client.limits().await?;
-        let mut refused: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
+        let mut rejected: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
         for one in self.new.iter().chain(self.changed.iter().map(|it| &it.desired)) {
-            if let Err(why) = limits.check(&one.content, &one.attributes) {
-                refused.push(format!("{}: {why}", one.name()));
+            if let Err(reason) = limits.check_config(&one.content, &one.attributes) {
+                rejected.push(format!("{}: {reason}", one.name()));
             }
         }
         let published = self.new.iter().chain(self.changed.iter().map(|it| &it.desired));
         let published = published.map(|it| (it.group.as_str(), it.data_id.as_str()));
         let deleted = self
-            .gone
+            .deleted
             .iter()
             .map(|it| (it.group.as_str(), it.data_id.as_str()));
         let written: Vec<_> = published.chain(deleted).collect();
         // A proposal requires only read permission.
-        let written = if how.route.is_proposed {
+        let written = if how.release_options.is_proposed {
             &[]
         } else {
             written.as_slice()
         };
         let not_allowed = context.client.denied_writes(namespace, written).await?;
-        refused.extend(
+        rejected.extend(
             not_allowed
                 .iter()
                 .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
@@ -269,11 +269,11 @@ impl PublishPlan {
                 continue;
             }
             match context.client.config((namespace, &one.group, &one.data_id)).await {
-                Err(ClientError::Refused(why)) => refused.push(format!("{}: {why}", one.name())),
+                Err(ClientError::Refused(reason)) => rejected.push(format!("{}: {reason}", one.name())),
                 found => drop(found?),
             }
         }
-        Ok(refused)
+        Ok(rejected)
     }
 
     /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
@@ -282,7 +282,7 @@ impl PublishPlan {
         let progress = Progress::new(Some(self.write_count() as u64), Unit::Configs);
         let mut failed = Vec::new();
         let new = self.new.into_iter().map(|it| (it, None));
-        let changed = self.changed.into_iter().map(|it| (it.desired, Some(it.there)));
+        let changed = self.changed.into_iter().map(|it| (it.desired, Some(it.current)));
         for (one, there) in new.chain(changed) {
             if let Err(error) =
                 publish_planned_config(context, namespace, &one, there.as_ref(), message).await
@@ -292,7 +292,7 @@ impl PublishPlan {
             progress.step();
         }
         let may_delete = failed.is_empty();
-        for one in self.gone {
+        for one in self.deleted {
             let done = if may_delete {
                 delete_planned_config(context, namespace, &one).await
             } else {
@@ -327,7 +327,7 @@ pub(crate) async fn publish_with_messages(
     how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let plan = PublishPlan::of(&mut context, namespace, wanted, how.prune).await?;
+    let plan = PublishPlan::build(&mut context, namespace, wanted, how.prune).await?;
     execute_plan(context, namespace, plan, how, notes).await
 }
 
@@ -339,7 +339,7 @@ pub(crate) struct RevertPlan {
     /// Configs that did not exist before the release.
     pub(crate) new: Vec<ListedConfig>,
     /// Configs that are not reverted, with the reasons.
-    pub(crate) left_out: Vec<String>,
+    pub(crate) skipped: Vec<String>,
 }
 
 /// Restores configs to their state before a release, and deletes those that the release created.
@@ -349,11 +349,11 @@ pub(crate) async fn revert_release(
     back: RevertPlan,
     how: PlanOptions<'_>,
 ) -> CommandResult {
-    let mut plan = PublishPlan::of(&mut context, namespace, back.before, None).await?;
-    plan.gone = back.new;
-    plan.left_out.extend(back.left_out);
-    if plan.write_count() == 0 && plan.left_out.is_empty() {
-        return Err(Failure::NotDone("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
+    let mut plan = PublishPlan::build(&mut context, namespace, back.before, None).await?;
+    plan.deleted = back.new;
+    plan.skipped.extend(back.skipped);
+    if plan.write_count() == 0 && plan.skipped.is_empty() {
+        return Err(Failure::Failed("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
              restore a version".to_owned()));
     }
     execute_plan(context, namespace, plan, how, "").await
@@ -373,18 +373,18 @@ async fn execute_plan(
     let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
-        allowed.map_err(|why| Failure::NotDone(format!("nothing was changed: {why}")))?;
+        allowed.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
         counts.push_str("; the namespace is new");
     }
-    let refused = if all > 0 {
+    let rejected = if all > 0 {
         plan.rejected_changes(&mut context, namespace, how).await?
     } else {
         Vec::new()
     };
-    if !refused.is_empty() {
-        return Err(Failure::NotDone(format!(
+    if !rejected.is_empty() {
+        return Err(Failure::Failed(format!(
             "nothing was changed:\n{}",
-            refused.join("\n")
+            rejected.join("\n")
         )));
     }
     if plan.batch_count() > 1 {
@@ -393,9 +393,9 @@ async fn execute_plan(
             plan.batch_count()
         ));
     }
-    let (route, is_partial) = (how.route, !plan.left_out.is_empty());
+    let (route, is_partial) = (how.release_options, !plan.skipped.is_empty());
     let done = |context: &Context, released: &ReleaseResult| {
-        summary(context, format!("{shown}{counts}"), released, route).with_failure_exit_code(is_partial)
+        release_summary(context, format!("{shown}{counts}"), released, route).with_failure_exit_code(is_partial)
     };
     // Validate with a server-side dry run first, unless the actual publish would be rejected equally early.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
@@ -405,7 +405,7 @@ async fn execute_plan(
         if all == 0 || route.is_dry_run {
             return Ok(done(
                 &context,
-                &foreseen.map_or_else(|| unchecked_dry_run(route), Ok)?,
+                &foreseen.map_or_else(|| local_dry_run_result(route), Ok)?,
             ));
         }
     } else if all == 0 {
@@ -424,12 +424,12 @@ async fn execute_plan(
     if failed.is_empty() {
         return Ok(done(&context, &ReleaseResult::default()));
     }
-    Err(write_failure(&failed, all))
+    Err(failed_writes_error(&failed, all))
 }
 
 /// Returns the error for a plan of `all` writes. `failed` has one line for each write that failed.
-fn write_failure(failed: &[String], all: usize) -> Failure {
-    Failure::NotDone(format!(
+fn failed_writes_error(failed: &[String], all: usize) -> Failure {
+    Failure::Failed(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
         failed.len(),
         crate::output::format_count(all, "config"),

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use self::review::Review;
 pub(super) use self::review::escape_lines;
-use crate::confirm::{Confirmer, confirm};
-use crate::output::field;
+use crate::confirm::{ConfirmationSource, confirm};
+use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::format_date_time;
 
@@ -42,7 +42,7 @@ async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure>
 }
 
 fn concurrent_change_error(id: u64) -> Failure {
-    Failure::NotDone(format!(
+    Failure::Failed(format!(
         "proposal {id} was modified concurrently; review it again with `rnacos config proposals {id}`"
     ))
 }
@@ -56,7 +56,7 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure
     // Version 0.3 servers return all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
-        .ok_or_else(|| Failure::NotDone(format!("proposal {id} not found")))
+        .ok_or_else(|| Failure::Failed(format!("proposal {id} not found")))
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {
@@ -71,7 +71,7 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         .filter(|one| one["phase"] == "open");
     let rows = open.map(|one| {
         let configs = one["configs"].as_array().into_iter().flatten();
-        let configs: Vec<_> = configs.map(|config| field(config, "dataId")).collect();
+        let configs: Vec<_> = configs.map(|config| field_or_empty(config, "dataId")).collect();
         let state = match one["isOutdated"].as_bool() {
             Some(true) => "outdated".to_owned(),
             _ => format!("approvals: {} of {}", one["given"], one["needed"]),
@@ -82,10 +82,10 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         };
         [
             one["id"].to_string(),
-            field(one, "author"),
+            field_or_empty(one, "author"),
             configs.join(", "),
             state,
-            field(one, "reason"),
+            field_or_empty(one, "reason"),
         ]
     });
     let rows: Vec<_> = rows.collect();
@@ -118,7 +118,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
             let review = fetch_review(&mut context, id).await?;
             confirm(
                 &format!("{}\npublish proposal {id}", review.render()),
-                Confirmer::Terminal,
+                ConfirmationSource::Terminal,
             )?;
             review.revision()
         }
@@ -145,7 +145,7 @@ fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
     if is_unchanged || is_approved || proposal["phase"] != "open" {
         return Ok(revision.as_u64().unwrap_or_default());
     }
-    Err(Failure::NotDone(format!(
+    Err(Failure::Failed(format!(
         "nothing was published: another user has modified proposal {id} since it was opened. Review it with `rnacos \
          config proposals {id}`, and pass the revision shown there with --revision"
     )))

@@ -19,7 +19,7 @@ pub(crate) struct TextFile {
     /// MD5 of the file itself.
     pub(super) md5: Md5,
     /// Describes the conversion applied to the file's bytes; empty if there was none.
-    pub(super) converted: &'static str,
+    pub(super) conversion: &'static str,
 }
 
 /// Reads a text file, or standard input for `-`. Supports UTF-8 with or without a byte order mark, and UTF-16
@@ -35,7 +35,7 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
         std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
     };
     read.map_err(Failure::file(path))?;
-    let wrong = |why: String| Failure::NotDone(format!("{}: {why}", path.display()));
+    let wrong = |reason: String| Failure::Failed(format!("{}: {reason}", path.display()));
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(wrong(format!(
             "the file exceeds the maximum config size of {} MiB",
@@ -49,8 +49,8 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
 pub(super) fn read_config(path: &Path) -> Result<TextFile, Failure> {
     let file = read_text(path)?;
     if file.text.trim().is_empty() {
-        let why = format!("{} is empty; a config must have content", path.display());
-        return Err(Failure::NotDone(why));
+        let reason = format!("{} is empty; a config must have content", path.display());
+        return Err(Failure::Failed(reason));
     }
     Ok(file)
 }
@@ -62,19 +62,19 @@ pub(super) fn read_config(path: &Path) -> Result<TextFile, Failure> {
 pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
     let text = bytes.get(mark..).unwrap_or_default();
-    let (text, converted) = if encoding == UTF_8 {
+    let (text, conversion) = if encoding == UTF_8 {
         let text = std::str::from_utf8(text).map_err(|error| {
             format!(
                 "invalid UTF-8 at byte {}; save the file as UTF-8",
                 mark + error.valid_up_to() + 1
             )
         })?;
-        let converted = if mark > 0 {
+        let conversion = if mark > 0 {
             "without its byte order mark"
         } else {
             ""
         };
-        (text.to_owned(), converted)
+        (text.to_owned(), conversion)
     } else {
         let (text, is_broken) = encoding.decode_without_bom_handling(text);
         if is_broken {
@@ -90,7 +90,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     Ok(TextFile {
         text,
         md5: Md5::of(bytes),
-        converted,
+        conversion,
     })
 }
 
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn common_encodings_are_decoded() {
-        let read = |bytes: &[u8]| decode(bytes).map(|file| (file.text, file.converted));
+        let read = |bytes: &[u8]| decode(bytes).map(|file| (file.text, file.conversion));
         assert_eq!(read("a: é\r\n".as_bytes()), Ok(("a: é\r\n".to_owned(), "")));
         let marked = Ok(("a: 1".to_owned(), "without its byte order mark"));
         assert_eq!(read(b"\xef\xbb\xbfa: 1"), marked);

@@ -34,7 +34,7 @@ pub(super) struct ConfigFile {
 
 /// The contents of a config directory.
 #[derive(Debug, Default)]
-pub(super) struct Tree {
+pub(super) struct ConfigDirListing {
     pub(super) configs: Vec<ConfigFile>,
     /// One message for each misplaced file, and for each entry that is not a regular file.
     pub(super) misplaced: BTreeSet<String>,
@@ -42,19 +42,19 @@ pub(super) struct Tree {
     pub(super) broken_links: Vec<String>,
 }
 
-impl Tree {
+impl ConfigDirListing {
     /// Scans a directory.
     ///
     /// # Errors
     /// The directory or a subdirectory cannot be read.
-    pub(super) fn read(dir: &Path) -> Result<Tree, Failure> {
-        let mut tree = Tree::default();
-        for (path, group) in entries(dir)? {
+    pub(super) fn read(dir: &Path) -> Result<ConfigDirListing, Failure> {
+        let mut tree = ConfigDirListing::default();
+        for (path, group) in list_config_entries(dir)? {
             if !path.is_dir() {
                 tree.record_misplaced(dir, &path);
                 continue;
             }
-            for (path, data_id) in entries(&path)? {
+            for (path, data_id) in list_config_entries(&path)? {
                 if path.is_file() {
                     let group = group.clone();
                     tree.configs.push(ConfigFile { group, data_id, path });
@@ -79,7 +79,7 @@ impl Tree {
         };
         // Symlinks to directories are not followed here, because they may form a cycle.
         if about.is_dir() {
-            match entries(path) {
+            match list_config_entries(path) {
                 Ok(entries) => entries
                     .iter()
                     .for_each(|(path, _)| self.record_misplaced(dir, path)),
@@ -87,7 +87,7 @@ impl Tree {
             }
             return;
         }
-        let why = if path.is_file() || path.is_dir() {
+        let reason = if path.is_file() || path.is_dir() {
             "not at GROUP/DATA_ID"
         } else if about.is_symlink() {
             self.broken_links.push(format!("{shown}: broken symbolic link"));
@@ -95,7 +95,7 @@ impl Tree {
         } else {
             "not a regular file or directory"
         };
-        self.misplaced.insert(format!("{shown}: {why}"));
+        self.misplaced.insert(format!("{shown}: {reason}"));
     }
 }
 
@@ -104,7 +104,7 @@ impl Tree {
 #[derive(Debug, Default)]
 pub(super) struct CaseInsensitiveNames {
     /// Each GROUP and GROUP/DATA_ID, keyed by its lowercase form.
-    taken: BTreeMap<String, String>,
+    by_lowercase: BTreeMap<String, String>,
 }
 
 impl CaseInsensitiveNames {
@@ -114,13 +114,13 @@ impl CaseInsensitiveNames {
             return Ok(None);
         }
         let mut spellings = CaseInsensitiveNames::default();
-        let groups = if dir.is_dir() { entries(dir)? } else { Vec::new() };
+        let groups = if dir.is_dir() { list_config_entries(dir)? } else { Vec::new() };
         for (path, group) in groups.into_iter().filter(|(path, _)| path.is_dir()) {
-            let files = entries(&path)?.into_iter();
+            let files = list_config_entries(&path)?.into_iter();
             let files = files.map(|(_, data_id)| format!("{group}/{data_id}"));
             let names = files.chain([group.clone()]);
             spellings
-                .taken
+                .by_lowercase
                 .extend(names.map(|name| (name.to_lowercase(), name)));
         }
         Ok(Some(spellings))
@@ -132,7 +132,7 @@ impl CaseInsensitiveNames {
             .into_iter()
             .find_map(|name| {
                 let first = self
-                    .taken
+                    .by_lowercase
                     .entry(name.to_lowercase())
                     .or_insert_with(|| name.clone());
                 (*first != name).then(|| first.clone())
@@ -141,13 +141,13 @@ impl CaseInsensitiveNames {
 }
 
 /// Returns the directory entries that can be a group or a config.
-fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
+fn list_config_entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).map_err(Failure::file(dir))? {
         let entry = entry.map_err(Failure::file(dir))?;
         let name = entry.file_name().into_string();
         let name = name.map_err(|name| {
-            Failure::NotDone(format!(
+            Failure::Failed(format!(
                 "{}: the file name is not valid UTF-8",
                 dir.join(name).display()
             ))

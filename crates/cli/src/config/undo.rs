@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::plan::{DesiredConfig, PlanOptions, RevertPlan, revert_release};
 use crate::arguments::config::UndoCommand;
-use crate::release::summary;
+use crate::release::release_summary;
 use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::config::has_reason;
@@ -23,14 +23,14 @@ struct ReleasedConfig {
 }
 
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
-    let (namespace, route) = (command.namespace.as_deref(), command.route.route());
+    let (namespace, route) = (command.namespace.as_deref(), command.route.release_mode());
     let (message, ids) = (command.message.as_deref(), command.release.as_slice());
     let wanted = message.map_or(UndoTarget::Ids(ids), UndoTarget::Reason);
     let reason = message
         .map(|message| format!("undo: {message}"))
         .unwrap_or_default();
     let unknown = || {
-        Failure::NotDone(
+        Failure::Failed(
             "nothing to revert: the history has no changes from this release; list release IDs with `rnacos config \
              history`"
                 .to_owned(),
@@ -45,7 +45,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         return undo_by_message(context, namespace, message, command).await;
     };
     if !route.is_dry_run && undone.entries > 0 {
-        context.confirm_changes(&describe(&undone), command.yes)?;
+        context.confirm_changes(&describe_revert(&undone), command.yes)?;
         let done = context
             .client
             .undo(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
@@ -56,11 +56,11 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .changes
         .iter()
         .any(|change| ["keep", "final"].contains(&&*change.action));
-    Ok(summary(&context, describe(&undone), &undone.released, &route).with_failure_exit_code(is_partial))
+    Ok(release_summary(&context, describe_revert(&undone), &undone.released, &route).with_failure_exit_code(is_partial))
 }
 
 /// Returns one line for each change, followed by the counts.
-fn describe(undone: &UndoResult) -> String {
+fn describe_revert(undone: &UndoResult) -> String {
     let namespaces: BTreeSet<_> = undone
         .changes
         .iter()
@@ -124,7 +124,7 @@ async fn undo_by_message(
 ) -> CommandResult {
     let released = last_release(&mut context, namespace, message).await?;
     if released.is_empty() {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "no config in namespace {namespace} was changed with the message {message:?}"
         )));
     }
@@ -132,7 +132,7 @@ async fn undo_by_message(
     for one in released {
         let name = format!("{}/{}", one.listed.group, one.listed.data_id);
         if !one.is_newest {
-            back.left_out.push(format!(
+            back.skipped.push(format!(
                 "{name}: skipped because it was modified after the release"
             ));
             continue;
@@ -153,7 +153,7 @@ async fn undo_by_message(
     let how = PlanOptions {
         message: &message,
         prune: None,
-        route: &command.route.route(),
+        release_options: &command.route.release_mode(),
         yes: command.yes,
     };
     revert_release(context, namespace, back, how).await

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::proposals::escape_lines;
 use super::text_file::read_config;
-use super::{delivery, full_name, get_existing_config, key, unified_diff};
+use super::{delivery, full_name, get_existing_config, config_key, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, proposal_suffix, unchecked_dry_run, unsupported_release_mode_error};
+use crate::release::{self, proposal_suffix, local_dry_run_result, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
@@ -20,7 +20,7 @@ const PUBLISH_ATTEMPTS_MAX: usize = 20;
 #[derive(Clone, Copy)]
 pub(super) struct ChangeOptions<'a> {
     pub(super) message: &'a str,
-    route: &'a ReleaseOptions,
+    release_options: &'a ReleaseOptions,
 }
 
 /// The operation that a command performs on a config.
@@ -31,8 +31,8 @@ pub(super) enum ConfigOperation {
 }
 
 impl<'a> ChangeOptions<'a> {
-    pub(super) fn new(message: &'a str, route: &'a ReleaseOptions) -> ChangeOptions<'a> {
-        ChangeOptions { message, route }
+    pub(super) fn new(message: &'a str, release_options: &'a ReleaseOptions) -> ChangeOptions<'a> {
+        ChangeOptions { message, release_options }
     }
 
     /// Publishes a config. If no release mode is requested, uses the plain API that every server supports.
@@ -42,8 +42,8 @@ impl<'a> ChangeOptions<'a> {
         name: &ConfigName,
         new: NewConfig<'_>,
     ) -> Result<ReleaseResult, Failure> {
-        if *self.route == ReleaseOptions::default() {
-            context.client.publish(key(name), new).await?;
+        if *self.release_options == ReleaseOptions::default() {
+            context.client.publish(config_key(name), new).await?;
             return Ok(ReleaseResult::default());
         }
         let change = ConfigChange::publish(&name.place.group, &name.data_id, new);
@@ -63,10 +63,10 @@ impl<'a> ChangeOptions<'a> {
         let (namespace, changes) = (&name.place.namespace, [change]);
         let released = context
             .client
-            .release(namespace, &changes, self.message, self.route)
+            .release(namespace, &changes, self.message, self.release_options)
             .await?;
         match released {
-            None if self.route.is_dry_run => unchecked_dry_run(self.route).map(Some),
+            None if self.release_options.is_dry_run => local_dry_run_result(self.release_options).map(Some),
             released => Ok(released),
         }
     }
@@ -78,7 +78,7 @@ impl<'a> ChangeOptions<'a> {
         verb: ConfigOperation,
         released: &ReleaseResult,
     ) -> String {
-        let verb = match (self.route.is_dry_run, self.route.becomes_proposal(), verb) {
+        let verb = match (self.release_options.is_dry_run, self.release_options.becomes_proposal(), verb) {
             (true, true, _) => "would propose",
             (true, false, ConfigOperation::Publish) => "would publish",
             (true, false, ConfigOperation::Delete) => "would delete",
@@ -89,16 +89,16 @@ impl<'a> ChangeOptions<'a> {
         format!(
             "{verb} {}{}",
             full_name(name),
-            proposal_suffix(released, self.route)
+            proposal_suffix(released, self.release_options)
         )
     }
 
     /// Asks for confirmation before changing a protected server.
     fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
-        match (self.route.is_dry_run, self.route.becomes_proposal()) {
+        match (self.release_options.is_dry_run, self.release_options.becomes_proposal()) {
             (true, _) => Ok(()),
             (false, true) => {
-                let when = proposal_suffix(&ReleaseResult::default(), self.route);
+                let when = proposal_suffix(&ReleaseResult::default(), self.release_options);
                 context.confirm_write(&format!("propose{when}: {}", escape_lines(shown)))
             }
             (false, false) => context.confirm_write(shown),
@@ -116,11 +116,11 @@ struct NewContent<'a> {
     is_exact: bool,
     if_md5: Option<&'a str>,
     /// Describes the conversion applied to the file's bytes; empty if there was none.
-    converted: &'a str,
+    conversion: &'a str,
 }
 
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
-    let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.route());
+    let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.release_mode());
     let how = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &route);
     let types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
     if let Some(unknown) = command
@@ -141,14 +141,14 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
         },
         is_exact: false,
         if_md5: command.if_md5.as_deref(),
-        converted: file.converted,
+        conversion: file.conversion,
     };
     let Some(seconds) = command.wait else {
         return put(&mut context, name, &new, how).await;
     };
-    let before = context.client.listeners(key(name)).await?;
+    let before = context.client.listeners(config_key(name)).await?;
     let mut output = put(&mut context, name, &new, how).await?;
-    let arrived = delivery::wait(context, key(name), &file.text, seconds, &before).await?;
+    let arrived = delivery::wait(context, config_key(name), &file.text, seconds, &before).await?;
     output.text.extend_from_slice(&arrived.text);
     output.exit = arrived.exit;
     Ok(output)
@@ -174,7 +174,7 @@ pub(super) async fn rollback(
     how: ChangeOptions<'_>,
 ) -> CommandResult {
     let (content, attributes) = match version {
-        Some(version) => context.client.version(key(name), version).await?,
+        Some(version) => context.client.version(config_key(name), version).await?,
         None => previous_version(&mut context, name).await?,
     };
     let new = NewContent {
@@ -189,15 +189,15 @@ pub(super) async fn rollback(
 
 /// The stable version before the latest change. For a deleted config, that is its last content.
 async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
-    let history = context.client.history(key(name)).await?;
+    let history = context.client.history(config_key(name)).await?;
     // A change that created the config has no previous content; the preceding deletion has it.
     for change in history.iter().filter(|change| !change.is_variant).take(2) {
-        if let Some(version) = context.client.content_before_change(key(name), change).await? {
+        if let Some(version) = context.client.content_before_change(config_key(name), change).await? {
             return Ok(version);
         }
     }
     super::get_existing_config(context, name).await?;
-    Err(Failure::NotDone(format!(
+    Err(Failure::Failed(format!(
         "{} has no previous version in its history",
         full_name(name)
     )))
@@ -207,7 +207,7 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeO
     let known = get_existing_config(&mut context, name).await?;
     how.confirm(&context, &format!("delete {}", full_name(name)))?;
     let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
-    let is_plain = *how.route == ReleaseOptions::default();
+    let is_plain = *how.release_options == ReleaseOptions::default();
     let released = match is_plain && how.message.is_empty() {
         true => None,
         false => how.release(&mut context, name, change).await?,
@@ -216,12 +216,12 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeO
         Some(released) => released,
         None if is_plain => context
             .client
-            .delete_config(key(name))
+            .delete_config(config_key(name))
             .await
             .map(|()| ReleaseResult::default())?,
         None => return Err(unsupported_release_mode_error()),
     };
-    Ok(release::output(
+    Ok(release::release_output(
         &context,
         how.outcome_message(name, ConfigOperation::Delete, &released),
         &released,
@@ -236,16 +236,16 @@ async fn put(
     new: &NewContent<'_>,
     how: ChangeOptions<'_>,
 ) -> CommandResult {
-    let mut known = context.client.config(key(name)).await?;
+    let mut known = context.client.config(config_key(name)).await?;
     for _ in 0..PUBLISH_ATTEMPTS_MAX {
         match try_put(context, name, new, known.as_ref(), how).await {
-            Err(Failure::Client(ClientError::Conflict(why)))
+            Err(Failure::Client(ClientError::Conflict(reason)))
                 if new.if_md5.is_none() && !context.is_protected =>
             {
-                let before = std::mem::replace(&mut known, context.client.config(key(name)).await?);
+                let before = std::mem::replace(&mut known, context.client.config(config_key(name)).await?);
                 // Proposals can also fail with other conflicts, which a retry does not resolve.
-                if how.route.becomes_proposal() && before == known {
-                    return Err(ClientError::Conflict(why).into());
+                if how.release_options.becomes_proposal() && before == known {
+                    return Err(ClientError::Conflict(reason).into());
                 }
             }
             done => return done,
@@ -276,16 +276,16 @@ async fn try_put(
     if known.is_some()
         && there.content == new.content
         && attributes == there.attributes
-        && !how.route.becomes_proposal()
+        && !how.release_options.becomes_proposal()
     {
         return Ok(Output::success(
             context.json,
             format!("{} is unchanged", full_name(name)),
         ));
     }
-    check_md5(name, new, known, how.route.becomes_proposal())?;
+    check_md5(name, new, known, how.release_options.becomes_proposal())?;
     if known.is_none() {
-        crate::hints::check_group_of_config(&mut context.client, key(name)).await;
+        crate::hints::check_group_of_config(&mut context.client, config_key(name)).await;
     }
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
@@ -308,13 +308,13 @@ async fn try_put(
     };
     let released = how.publish(context, name, config).await?;
     let mut done = how.outcome_message(name, ConfigOperation::Publish, &released);
-    if !new.converted.is_empty() {
-        done.push_str(&format!(" {}", new.converted));
+    if !new.conversion.is_empty() {
+        done.push_str(&format!(" {}", new.conversion));
     }
-    if how.route.is_dry_run {
+    if how.release_options.is_dry_run {
         done.push_str(shown.trim_end());
     }
-    Ok(release::output(context, done, &released))
+    Ok(release::release_output(context, done, &released))
 }
 
 /// Checks `--if-md5` on the client, because the server skips the check for a missing config and for a

@@ -14,7 +14,7 @@ pub(super) struct Accounts {
     users: Vec<Value>,
     roles: Vec<Value>,
     permissions: Vec<Value>,
-    about: ServerInfo,
+    server_info: ServerInfo,
     /// Roles that this export has assigned to users, or would have assigned in a dry run.
     added_roles: BTreeSet<String>,
 }
@@ -22,7 +22,7 @@ pub(super) struct Accounts {
 impl Accounts {
     /// Reads the users, roles and permissions of the target. A list that cannot be read is treated as empty;
     /// the later write reports the error.
-    pub(super) async fn read(client: &mut Client, about: ServerInfo) -> Accounts {
+    pub(super) async fn read(client: &mut Client, server_info: ServerInfo) -> Accounts {
         Accounts {
             users: client.access_list(AccessList::Users).await.unwrap_or_default(),
             roles: client.access_list(AccessList::Roles).await.unwrap_or_default(),
@@ -30,7 +30,7 @@ impl Accounts {
                 .access_list(AccessList::Permissions)
                 .await
                 .unwrap_or_default(),
-            about,
+            server_info,
             added_roles: BTreeSet::new(),
         }
     }
@@ -52,8 +52,8 @@ impl Accounts {
         // An empty list means that Nacos did not return its users, because the list always includes the
         // caller.
         if !self.users.is_empty() && !self.has_user(&it.user) {
-            let why = "the user does not exist in the target; create the user, then export again";
-            return Ok(ItemImportResult::new(Outcome::Refused, why));
+            let reason = "the user does not exist in the target; create the user, then export again";
+            return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
         if !dry_run {
             writing::add_role(client, it).await?;
@@ -74,10 +74,10 @@ impl Accounts {
         let has_role = self.added_roles.contains(&it.role)
             || self.roles.iter().any(|row| row["role"] == it.role.as_str());
         if !self.users.is_empty() && !has_role {
-            let why = "no user in the target has this role; create the users, then export again";
-            return Ok(ItemImportResult::new(Outcome::Refused, why));
+            let reason = "no user in the target has this role; create the users, then export again";
+            return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
-        let resources = self.resource_forms(&it.resource);
+        let resources = self.target_resource_names(&it.resource);
         for resource in resources.iter().filter(|_| !dry_run) {
             let resource = resource.clone();
             writing::add_permission(
@@ -99,7 +99,7 @@ impl Accounts {
     }
 
     fn grants_permission(&self, it: &Permission, action: char) -> bool {
-        let wanted = self.resource_forms(&it.resource).into_iter().next();
+        let wanted = self.target_resource_names(&it.resource).into_iter().next();
         self.permissions.iter().any(|row| {
             let text = |name: &str| row[name].as_str().unwrap_or_default();
             let resource = if self.is_older_than_nacos_3() {
@@ -113,7 +113,7 @@ impl Accounts {
 
     /// Returns the forms in which a resource must be written to the target. Nacos 1 and 2 use an empty ID for the
     /// default namespace.
-    fn resource_forms(&self, resource: &str) -> Vec<String> {
+    fn target_resource_names(&self, resource: &str) -> Vec<String> {
         let whole = normalize_default_namespace(resource);
         let Some(rest) = whole
             .strip_prefix("public:")
@@ -123,14 +123,14 @@ impl Accounts {
         };
         let mut all = vec![format!(":{rest}")];
         // Early versions of Nacos 2 authorize gRPC naming requests against the namespace ID that the SDK sends.
-        if ((2, 0)..(2, 5)).contains(&self.about.major_minor_version()) && !rest.contains(":config/") {
+        if ((2, 0)..(2, 5)).contains(&self.server_info.major_minor_version()) && !rest.contains(":config/") {
             all.push(whole);
         }
         all
     }
 
     fn is_older_than_nacos_3(&self) -> bool {
-        matches!(self.about.major_minor_version(), (1 | 2, _))
+        matches!(self.server_info.major_minor_version(), (1 | 2, _))
     }
 }
 

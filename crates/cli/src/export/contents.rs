@@ -39,7 +39,7 @@ pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()>
                 let changes = take_config_history(&detail, &mut history)?;
                 Item::Config(Box::new(to_config_item(&detail, changes)))
             }
-            BackupRow::Variant(gray) => Item::Variant(Box::new(to_gray_version(&gray))),
+            BackupRow::Gray(gray) => Item::Variant(Box::new(to_gray_version(&gray))),
             BackupRow::Access(change) => match to_access_item(change) {
                 Some(item) => item,
                 None => continue,
@@ -68,7 +68,7 @@ fn take_config_history(
         let BackupRow::History { row, content_follows } = row.map_err(to_source_error)? else {
             continue;
         };
-        if row.key != *key || row.variant != Version::Formal {
+        if row.key != *key || row.version != Version::Formal {
             continue;
         }
         let change = to_past_change(&row)?;

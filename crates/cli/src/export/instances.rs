@@ -11,7 +11,7 @@ use client::{Address, Client, ClientError, Instance as Listed};
 use domain::follow::instance_md5;
 use domain::model::{Md5, address};
 use migration::item::{Instance, Item};
-use migration::live_server::Kind;
+use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::sync_base::{Drift, md5_of_instance};
 use migration::writing;
@@ -50,7 +50,7 @@ impl RegisteredInstances {
         let ours = md5_of_instance(it);
         let theirs = match differs {
             Some(false) => Some(ours),
-            _ => there.iter().find(|there| there.cluster == it.cluster).map(md5_of),
+            _ => there.iter().find(|there| there.cluster == it.cluster).map(listed_instance_md5),
         };
         let drift = drift(ours, theirs);
         if let Some(kept) = drift.skip_result(overwrites) {
@@ -78,7 +78,7 @@ impl RegisteredInstances {
     pub(super) async fn report_results(
         &mut self,
         client: &mut Client,
-        kind: Kind,
+        kind: SourceProduct,
         report: &mut Report,
     ) -> Result<(), ClientError> {
         self.wait_until_listed(client, kind, POLLS_AFTER_REGISTRATION, report)
@@ -88,7 +88,7 @@ impl RegisteredInstances {
                 Ok(()) => self.0.push((it, outcome)),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 Err(error) => report.add(
-                    label(it),
+                    instance_label(it),
                     ItemImportResult::new(Outcome::Refused, error.to_string()),
                 ),
             }
@@ -96,8 +96,8 @@ impl RegisteredInstances {
         self.wait_until_listed(client, kind, POLLS_AFTER_OVERRIDE, report)
             .await?;
         for (it, _) in self.0.drain(..) {
-            let why = "the target accepted the instance but does not list it with the exported values";
-            report.add(label(it), ItemImportResult::new(Outcome::Refused, why));
+            let reason = "the target accepted the instance but does not list it with the exported values";
+            report.add(instance_label(it), ItemImportResult::new(Outcome::Refused, reason));
         }
         Ok(())
     }
@@ -107,7 +107,7 @@ impl RegisteredInstances {
     async fn wait_until_listed(
         &mut self,
         client: &mut Client,
-        kind: Kind,
+        kind: SourceProduct,
         looks: u32,
         report: &mut Report,
     ) -> Result<(), ClientError> {
@@ -128,11 +128,11 @@ impl RegisteredInstances {
                     .filter(|there| has_same_address(there, &it));
                 let is_shown = match kind {
                     // r-nacos does not list disabled instances.
-                    Kind::RNacos if !it.enabled => there.all(|there| is_same_instance(there, &it)),
+                    SourceProduct::RNacos if !it.enabled => there.all(|there| is_same_instance(there, &it)),
                     _ => there.any(|there| is_same_instance(there, &it)),
                 };
                 if is_shown {
-                    report.add(label(it), outcome);
+                    report.add(instance_label(it), outcome);
                 } else {
                     self.0.push((it, outcome));
                 }
@@ -149,11 +149,11 @@ fn none_if_missing(error: ClientError) -> Result<Vec<Listed>, ClientError> {
     }
 }
 
-fn label(it: Instance) -> String {
+fn instance_label(it: Instance) -> String {
     Item::Instance(it).label()
 }
 
-fn md5_of(there: &Listed) -> Md5 {
+fn listed_instance_md5(there: &Listed) -> Md5 {
     let metadata = there.metadata.as_object().into_iter().flatten();
     let metadata = metadata.map(|(name, value)| (name.as_str(), value.as_str().unwrap_or_default()));
     instance_md5(

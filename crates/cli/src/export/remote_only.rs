@@ -8,7 +8,7 @@ use domain::follow::SyncKey;
 use domain::model::Md5;
 use migration::batcher::ImportFilter;
 use migration::item::{Item, Name, SkippedItem, SourceEvent};
-use migration::live_server::{self, Kind};
+use migration::live_server::{self, SourceProduct};
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::sync_base::{base_key_and_md5, md5_of_instance};
 use tokio::sync::mpsc;
@@ -28,10 +28,10 @@ pub(super) struct LocalItems {
 
 /// The two servers and the options for a scan for remote-only items.
 pub(super) struct RemoteOnlyScan<'a> {
-    pub(super) own: &'a mut Client,
-    pub(super) other: &'a mut Client,
+    pub(super) source_client: &'a mut Client,
+    pub(super) target_client: &'a mut Client,
     pub(super) base: &'a mut ExportBase,
-    pub(super) kind: Kind,
+    pub(super) kind: SourceProduct,
     /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
     pub(super) prunes: bool,
     pub(super) dry_run: bool,
@@ -39,7 +39,7 @@ pub(super) struct RemoteOnlyScan<'a> {
 
 impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
-        self.names.extend(names(item));
+        self.names.extend(canonical_item_names(item));
         self.subjects
             .extend(base_key_and_md5(item).map(|subject| (item.label(), subject)));
     }
@@ -49,12 +49,12 @@ impl LocalItems {
     }
 
     fn contains(&self, item: &Item) -> bool {
-        names(item).iter().all(|name| self.names.contains(name))
+        canonical_item_names(item).iter().all(|name| self.names.contains(name))
     }
 }
 
 /// Returns the registry-independent names of an item. A permission has one for each action.
-fn names(item: &Item) -> Vec<String> {
+fn canonical_item_names(item: &Item) -> Vec<String> {
     let Item::Permission(it) = item else {
         return vec![item.label()];
     };
@@ -79,7 +79,7 @@ impl RemoteOnlyScan<'_> {
         let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         // Only names are needed, so ciphertexts are not requested.
         let (mut reader, kind, wanted) = (
-            self.other.clone(),
+            self.target_client.clone(),
             self.kind,
             wanted.clone().with_decryption(true),
         );
@@ -121,17 +121,17 @@ impl RemoteOnlyScan<'_> {
     }
 
     async fn report_or_prune_item(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
-        let why = match self.deletion_status(item).await? {
+        let reason = match self.deletion_status(item).await? {
             DeletionStatus::None => "exists only in the target",
             DeletionStatus::Conflict => {
                 "conflict: deleted in the source and changed in the target; kept in the target"
             }
-            DeletionStatus::Here if !self.prunes => {
+            DeletionStatus::DeletedLocally if !self.prunes => {
                 "deleted in the source; use --prune to delete it in the target"
             }
-            DeletionStatus::Here => return self.delete(item, report).await,
+            DeletionStatus::DeletedLocally => return self.delete(item, report).await,
         };
-        report.add_target_only_item(item.label(), why);
+        report.add_target_only_item(item.label(), reason);
         Ok(())
     }
 
@@ -140,7 +140,7 @@ impl RemoteOnlyScan<'_> {
     async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
         let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {
-            (Item::Config(it), Some((_, agreed))) => match self.other.config(it.name.key()).await? {
+            (Item::Config(it), Some((_, agreed))) => match self.target_client.config(it.name.key()).await? {
                 Some(there) => remote_config_md5(&there, [agreed]) == agreed,
                 None => true,
             },
@@ -154,7 +154,7 @@ impl RemoteOnlyScan<'_> {
             _ => return Ok(DeletionStatus::None),
         };
         Ok(if is_unchanged {
-            DeletionStatus::Here
+            DeletionStatus::DeletedLocally
         } else {
             DeletionStatus::Conflict
         })
@@ -165,10 +165,10 @@ impl RemoteOnlyScan<'_> {
         name: &Name,
         is_variant: bool,
     ) -> Result<DeletionStatus, ClientError> {
-        let newest = newest_change(self.own, name.key(), is_variant).await?;
+        let newest = newest_change(self.source_client, name.key(), is_variant).await?;
         let is_deleted = newest.is_some_and(|change| change.operation == "D");
         Ok(if is_deleted {
-            DeletionStatus::Here
+            DeletionStatus::DeletedLocally
         } else {
             DeletionStatus::None
         })
@@ -177,11 +177,11 @@ impl RemoteOnlyScan<'_> {
     async fn delete(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
         let deleted = match item {
             _ if self.dry_run => Ok(()),
-            Item::Config(it) => self.other.delete_config(it.name.key()).await,
-            Item::Variant(it) => self.other.stop_beta(it.config.name.key()).await,
+            Item::Config(it) => self.target_client.delete_config(it.name.key()).await,
+            Item::Variant(it) => self.target_client.stop_beta(it.config.name.key()).await,
             Item::Instance(it) => {
                 let (ip, port) = (it.ip.as_str(), it.port.to_string());
-                self.other
+                self.target_client
                     .deregister(it.name.key(), Address { ip, port: &port })
                     .await
             }
@@ -207,7 +207,7 @@ enum DeletionStatus {
     /// As far as is known, the item never existed locally.
     None,
     /// The item was deleted locally.
-    Here,
+    DeletedLocally,
     /// The item was deleted locally and changed remotely.
     Conflict,
 }

@@ -28,17 +28,17 @@ pub(super) async fn put(
             return Ok(Outcome::Equal.into());
         }
         if !overwrites {
-            let why = format!("differs in the target: {}", differences.join(", "));
-            return Ok(ItemImportResult::new(Outcome::Kept, why));
+            let reason = format!("differs in the target: {}", differences.join(", "));
+            return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
     }
-    if let Some(why) = unsupported_reason(it, there, has_content, &all) {
+    if let Some(reason) = unsupported_reason(it, there, has_content, &all) {
         let outcome = if overwrites {
             Outcome::Refused
         } else {
             Outcome::Kept
         };
-        return Ok(ItemImportResult::new(outcome, why));
+        return Ok(ItemImportResult::new(outcome, reason));
     }
     if !dry_run {
         if !has_content {

@@ -18,27 +18,27 @@ use domain::model::Md5;
 use migration::item::{
     Config, GrayVersionItem, Item, Name, Namespace, Service, default_as_empty, is_import_message,
 };
-use migration::live_server::Kind;
+use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::sync_base::{Drift, base_key_and_md5};
 use migration::writing;
 
 pub(super) struct Target {
     pub(super) client: Client,
-    pub(super) kind: Kind,
+    pub(super) kind: SourceProduct,
     pub(super) base: ExportBase,
     /// Client for the rnacos server, used to read its history.
-    own: Client,
-    about: ServerInfo,
+    source_client: Client,
+    server_info: ServerInfo,
     /// Whether the target supports prompts and skills.
-    holds_resources: bool,
+    supports_ai_resources: bool,
     /// The namespaces by ID.
     namespaces: BTreeMap<String, client::Namespace>,
     accounts: Accounts,
     registered: RegisteredInstances,
     /// The most recent config that was missing in the target. The gray versions of a config are exported right after
     /// it.
-    missing: Option<Name>,
+    last_missing_config: Option<Name>,
 }
 
 /// Number of attempts to set the clusters of a service in Nacos 1.
@@ -54,8 +54,8 @@ type LastSyncedMd5s = Option<(Md5, Md5)>;
 
 type WriteResult = Result<ItemImportResult, ClientError>;
 
-fn rejected_result(why: &str) -> WriteResult {
-    Ok(ItemImportResult::new(Outcome::Refused, why))
+fn rejected_result(reason: &str) -> WriteResult {
+    Ok(ItemImportResult::new(Outcome::Refused, reason))
 }
 
 /// Decides what to do with an item that may exist in the target. `differs` is `None` if it does not exist.
@@ -75,20 +75,20 @@ pub(super) fn decide_outcome(
 impl Target {
     pub(super) async fn open(
         mut client: Client,
-        own: Client,
-        kind: Kind,
+        source_client: Client,
+        kind: SourceProduct,
         base: ExportBase,
     ) -> Result<Target, Failure> {
         let namespaces = client.namespaces_with_descriptions().await?;
         let named = namespaces
             .into_iter()
             .map(|it| (default_as_empty(&it.id).to_owned(), it));
-        let (mut about, mut accounts) = (ServerInfo::default(), Accounts::default());
-        if kind == Kind::Nacos {
-            about = client.server_info().await?;
-            accounts = Accounts::read(&mut client, about.clone()).await;
+        let (mut server_info, mut accounts) = (ServerInfo::default(), Accounts::default());
+        if kind == SourceProduct::Nacos {
+            server_info = client.server_info().await?;
+            accounts = Accounts::read(&mut client, server_info.clone()).await;
         }
-        let holds_resources = kind == Kind::Nacos
+        let supports_ai_resources = kind == SourceProduct::Nacos
             && match client.resource_names(resource::Kind::Prompt, "").await {
                 Ok(names) => names.is_some(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
@@ -96,16 +96,16 @@ impl Target {
                 Err(_) => true,
             };
         Ok(Target {
-            holds_resources,
+            supports_ai_resources,
             namespaces: named.collect(),
             client,
             kind,
             base,
-            own,
-            about,
+            source_client,
+            server_info,
             accounts,
             registered: RegisteredInstances::default(),
-            missing: None,
+            last_missing_config: None,
         })
     }
 
@@ -116,14 +116,14 @@ impl Target {
                 "the user does not exist in the target, and its API does not accept password hashes; create the \
                      user in the target",
             ),
-            Item::Role(_) | Item::Permission(_) if self.kind == Kind::RNacos => {
+            Item::Role(_) | Item::Permission(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos supports only three built-in roles")
             }
-            Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos does not support gray releases"),
-            Item::Resource(_) if self.kind == Kind::RNacos => {
+            Item::Variant(_) if self.kind == SourceProduct::RNacos => Some("r-nacos does not support gray releases"),
+            Item::Resource(_) if self.kind == SourceProduct::RNacos => {
                 Some(migration::r_nacos::PROMPTS_AND_SKILLS_UNSUPPORTED)
             }
-            Item::Resource(_) if !self.holds_resources => {
+            Item::Resource(_) if !self.supports_ai_resources => {
                 Some("prompts and skills require Nacos 3.2 or later")
             }
             _ => None,
@@ -162,7 +162,7 @@ impl Target {
             Item::Resource(it) => {
                 match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
                     // Permissions for the AI registry are granted separately from all others.
-                    Err(ClientError::NotAllowed(why)) => rejected_result(&why),
+                    Err(ClientError::NotAllowed(reason)) => rejected_result(&reason),
                     done => done,
                 }
             }
@@ -176,13 +176,13 @@ impl Target {
         };
         match done {
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
-                Err(Failure::NotDone(format!("{}: {error}", item.label())))
+                Err(Failure::Failed(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(ItemImportResult::new(Outcome::Refused, error.to_string()))),
             // If the target has lost all its data, its missing items must not count as newer changes, or the
             // export would report success.
             Ok(outcome) => Ok(Some(ItemImportResult {
-                is_newer: outcome.is_newer && !self.base.is_emptied,
+                is_newer: outcome.is_newer && !self.base.is_remote_emptied,
                 ..outcome
             })),
         }
@@ -203,9 +203,9 @@ impl Target {
         overwrites: bool,
         dry_run: bool,
     ) -> WriteResult {
-        let is_nacos = self.kind == Kind::Nacos;
+        let is_nacos = self.kind == SourceProduct::Nacos;
         let there = self.namespaces.get(&it.id);
-        let exists = BaseMd5s::NAMESPACE_EXISTS.ours;
+        let exists = BaseMd5s::NAMESPACE_EXISTS.local;
         if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).skip_result(overwrites) {
             return Ok(kept);
         }
@@ -243,7 +243,7 @@ impl Target {
     ) -> WriteResult {
         let key = it.name.key();
         let there = self.client.config(key).await?;
-        self.missing = there.is_none().then(|| it.name.clone());
+        self.last_missing_config = there.is_none().then(|| it.name.clone());
         let ours = Md5::of(it.content.as_bytes());
         let theirs = there
             .as_ref()
@@ -274,27 +274,27 @@ impl Target {
             };
             self.client.publish(key, new).await?;
         }
-        let why = if lost.is_empty() {
+        let reason = if lost.is_empty() {
             String::new()
         } else {
             format!("without {}", lost.join(", "))
         };
-        Ok(drift.annotate(ItemImportResult::new(done, why)))
+        Ok(drift.annotate(ItemImportResult::new(done, reason)))
     }
 
     /// Returns the subset of the attributes that the registry can store.
     fn supported_attributes(&self, all: &Attributes) -> Attributes {
         match self.kind {
-            Kind::Nacos
-                if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.major_minor_version()) =>
+            SourceProduct::Nacos
+                if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.server_info.major_minor_version()) =>
             {
                 Attributes {
                     kind: "text".to_owned(),
                     ..all.clone()
                 }
             }
-            Kind::Nacos => all.clone(),
-            Kind::RNacos => Attributes {
+            SourceProduct::Nacos => all.clone(),
+            SourceProduct::RNacos => Attributes {
                 kind: all.kind.clone(),
                 description: all.description.clone(),
                 encrypted_data_key: all.encrypted_data_key.clone(),
@@ -309,10 +309,10 @@ impl Target {
         let counts = |name: &&str| match *name {
             "key" => !there.is_decrypted,
             "tags" => sorted(&there.attributes.tags) != sorted(&wanted.tags),
-            "use" | "effect" | "schema" => self.about.major_minor_version() < (3, 0),
+            "use" | "effect" | "schema" => self.server_info.major_minor_version() < (3, 0),
             _ => true,
         };
-        self.kind == Kind::Nacos && wanted.differences(&there.attributes).iter().any(counts)
+        self.kind == SourceProduct::Nacos && wanted.differences(&there.attributes).iter().any(counts)
     }
 
     async fn export_gray_version(
@@ -336,22 +336,22 @@ impl Target {
         let there = there.iter().find(|there| there.name == it.variant);
         if there.is_none()
             && matches!(audience, GrayReleaseTarget::Tag(_))
-            && !self.about.is_rnacos()
+            && !self.server_info.is_rnacos()
             && !overwrites
         {
-            let why =
+            let reason =
                 "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
-            return Ok(ItemImportResult::new(Outcome::Kept, why));
+            return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
         if there.is_none()
             && matches!(audience, GrayReleaseTarget::Addresses(_))
-            && self.missing.as_ref() != Some(name)
+            && self.last_missing_config.as_ref() != Some(name)
         {
-            let newest = newest_change(&mut self.own, key, true).await?;
+            let newest = newest_change(&mut self.source_client, key, true).await?;
             if newest.is_some_and(|change| is_import_message(&change.message)) {
-                let why = "this gray release was imported and has since been stopped in the target; publish it again in \
+                let reason = "this gray release was imported and has since been stopped in the target; publish it again in \
                      this cluster to export it";
-                return Ok(ItemImportResult::new(Outcome::Kept, why));
+                return Ok(ItemImportResult::new(Outcome::Kept, reason));
             }
         }
         let differs = there.map(|there| {
@@ -401,17 +401,17 @@ impl Target {
                 all.clusters.entry(name.clone()).or_default();
             }
             writing::set_clusters(&mut self.client, &all).await?;
-            if self.about.major_minor_version().0 == 1
+            if self.server_info.major_minor_version().0 == 1
                 && !all.clusters.is_empty()
                 && !self.ensure_clusters_applied(&all).await?
             {
                 return rejected_result("Nacos accepted the service settings but did not store them");
             }
         }
-        let is_empty = there.is_none() && it.ephemeral && self.about.major_minor_version() >= (2, 0);
-        let why = "Nacos removes the service after one minute unless an application registers; export again after one has \
+        let is_empty = there.is_none() && it.ephemeral && self.server_info.major_minor_version() >= (2, 0);
+        let reason = "Nacos removes the service after one minute unless an application registers; export again after one has \
              registered";
-        Ok(ItemImportResult::new(done, if is_empty { why } else { "" }))
+        Ok(ItemImportResult::new(done, if is_empty { reason } else { "" }))
     }
 
     /// Nacos 1 applies a service update asynchronously, which can overwrite a subsequent cluster update. In that case

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use super::READ_AHEAD_ITEMS;
 use super::contents::read_backup;
-use crate::arguments::import::{MigrationOptions, Policy};
+use crate::arguments::import::{MigrationOptions, ConflictPolicyArg};
 use crate::backup::download;
 use crate::import::ignore_closed_channel;
 use crate::import::report::output;
@@ -30,12 +30,12 @@ pub(super) async fn export_to_file(
     how: &MigrationOptions,
     settings: &Settings,
 ) -> CommandResult {
-    if how.policy != Policy::Overwrite && !how.dry_run && file.exists() {
-        let why = format!(
+    if how.policy != ConflictPolicyArg::Overwrite && !how.dry_run && file.exists() {
+        let reason = format!(
             "{} already exists; use `--policy overwrite` to replace it",
             file.display()
         );
-        return Err(Failure::NotDone(why));
+        return Err(Failure::Failed(reason));
     }
     let mut context = Context::read_only(&how.server, settings)?;
     let dir = file
@@ -90,7 +90,7 @@ async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Resul
     let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {
-            SourceEvent::Left(left) => report.add_skipped(left),
+            SourceEvent::Skipped(left) => report.add_skipped(left),
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
                 let shown = item.label();
@@ -111,14 +111,14 @@ async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Resul
 
 fn record_write_result(report: &mut Report, item: String, written: ItemWriteResult) {
     match written {
-        ItemWriteResult::Left(left) => report.add_skipped(left),
-        ItemWriteResult::Without(lost) => {
-            let why = if lost.is_empty() {
+        ItemWriteResult::Skipped(left) => report.add_skipped(left),
+        ItemWriteResult::WrittenWithout(lost) => {
+            let reason = if lost.is_empty() {
                 String::new()
             } else {
                 format!("without {}", lost.join(", "))
             };
-            report.add(item, ItemImportResult::new(Outcome::Created, why));
+            report.add(item, ItemImportResult::new(Outcome::Created, reason));
         }
     }
 }

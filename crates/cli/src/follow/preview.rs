@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::output::{field, format_count, sanitize_line};
+use crate::output::{field_or_empty, format_count, sanitize_line};
 
 const NO_SYNC_BASE_MESSAGE: &str = "There is no sync base for the remote registry: no import by version 0.5 or later has recorded one. Items that \
      exist on only one side are treated as new, even if the other side deleted them, and every difference is a \
@@ -47,7 +47,7 @@ fn format_writes_section(side: &str, writes: &Value) -> String {
         };
         text.push_str(&format!(
             "{sign} {}{conflict}\n",
-            sanitize_line(&field(write, "item"))
+            sanitize_line(&field_or_empty(write, "item"))
         ));
     }
     text

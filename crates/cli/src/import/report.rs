@@ -70,7 +70,7 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     if is_dry_run {
         text.push_str("Nothing was written.\n");
     }
-    if let Some(why) = &report.broken_off {
+    if let Some(why) = &report.abort_reason {
         text.push_str(&format!(
             "{}\nReading the source was interrupted. Run the command again; items that are already identical are \
              skipped.\n",

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use tokio::sync::mpsc::Sender;
 
 use crate::Failure;
-use crate::arguments::import::Remote;
+use crate::arguments::import::RemoteRegistryArgs;
 use client::http::{Route, Tls, Url};
 use client::{Client, ClientError, Credentials, TlsFiles, Transport};
 use domain::model::without_credentials;
 use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
-use migration::live_server::{self, Kind};
+use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_data_dir, read_file, read_transfer};
 use migration::source::{SourceError, read_blocking};
 
@@ -24,7 +24,7 @@ pub(super) const MYSQL_UNSUPPORTED_MESSAGE: &str = "this binary was built withou
 /// The source of an import.
 pub(super) enum ImportOrigin {
     /// A running server.
-    Running(Box<Route>, Credentials, Kind),
+    LiveServer(Box<Route>, Credentials, SourceProduct),
     /// A running r-nacos, and the token for downloading its transfer file.
     Backup(Box<Route>, String),
     #[cfg(feature = "mysql")]
@@ -35,7 +35,7 @@ pub(super) enum ImportOrigin {
         Option<migration::mysql::Zone>,
     ),
     File(PathBuf),
-    Folder(PathBuf),
+    Directory(PathBuf),
     Zip {
         file: PathBuf,
         namespace: String,
@@ -45,14 +45,14 @@ pub(super) enum ImportOrigin {
 impl fmt::Display for ImportOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ImportOrigin::Running(route, ..) | ImportOrigin::Backup(route, _) => {
+            ImportOrigin::LiveServer(route, ..) | ImportOrigin::Backup(route, _) => {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             #[cfg(feature = "mysql")]
             ImportOrigin::Mysql(url, ..) => f.write_str(&without_credentials(
                 url.rsplit_once('@').map_or(url, |(_, place)| place),
             )),
-            ImportOrigin::File(path) | ImportOrigin::Folder(path) | ImportOrigin::Zip { file: path, .. } => {
+            ImportOrigin::File(path) | ImportOrigin::Directory(path) | ImportOrigin::Zip { file: path, .. } => {
                 write!(f, "{}", path.display())
             }
         }
@@ -60,11 +60,11 @@ impl fmt::Display for ImportOrigin {
 }
 
 impl ImportOrigin {
-    pub(super) fn nacos(remote: &Remote) -> Result<ImportOrigin, Failure> {
-        Ok(ImportOrigin::Running(
+    pub(super) fn nacos(remote: &RemoteRegistryArgs) -> Result<ImportOrigin, Failure> {
+        Ok(ImportOrigin::LiveServer(
             Box::new(remote_route(remote)?),
             remote_credentials(remote)?,
-            Kind::Nacos,
+            SourceProduct::Nacos,
         ))
     }
 
@@ -79,7 +79,7 @@ impl ImportOrigin {
         Ok(ImportOrigin::Mysql(
             url,
             user.map(|user| migration::mysql::DatabaseCredentials { user, password }),
-            zone.map(str::parse).transpose().map_err(Failure::NotDone)?,
+            zone.map(str::parse).transpose().map_err(Failure::Failed)?,
         ))
     }
 
@@ -90,40 +90,40 @@ impl ImportOrigin {
         _: Option<String>,
         _: Option<&str>,
     ) -> Result<ImportOrigin, Failure> {
-        Err(Failure::NotDone(MYSQL_UNSUPPORTED_MESSAGE.to_owned()))
+        Err(Failure::Failed(MYSQL_UNSUPPORTED_MESSAGE.to_owned()))
     }
 
-    pub(super) fn r_nacos(remote: &Remote) -> Result<ImportOrigin, Failure> {
+    pub(super) fn r_nacos(remote: &RemoteRegistryArgs) -> Result<ImportOrigin, Failure> {
         let path = Path::new(&remote.at);
         if path.is_dir() {
-            return Ok(ImportOrigin::Folder(path.to_owned()));
+            return Ok(ImportOrigin::Directory(path.to_owned()));
         }
         if path.is_file() {
             return Ok(ImportOrigin::File(path.to_owned()));
         }
         if !remote.at.contains(':') {
-            let why = format!(
+            let reason = format!(
                 "{} is not a file or directory; a URL must start with http://",
                 remote.at
             );
-            return Err(Failure::NotDone(why));
+            return Err(Failure::Failed(reason));
         }
         let route = Box::new(remote_route(remote)?);
         Ok(match &remote.remote_token {
             Some(token) => ImportOrigin::Backup(route, token.clone()),
-            None => ImportOrigin::Running(route, remote_credentials(remote)?, Kind::RNacos),
+            None => ImportOrigin::LiveServer(route, remote_credentials(remote)?, SourceProduct::RNacos),
         })
     }
 
     /// Checks the namespaces that the user selected from a running registry.
     pub(super) async fn check_namespaces(&self, wanted: &ImportFilter) -> Result<(), Failure> {
-        let ImportOrigin::Running(route, login, _) = self else {
+        let ImportOrigin::LiveServer(route, login, _) = self else {
             return Ok(());
         };
         let mut client = Client::new(Transport::with_route((**route).clone(), login.clone())?);
         for id in wanted.named_namespaces() {
             let checked = crate::hints::check_namespace(&mut client, id).await;
-            checked.map_err(|failure| Failure::NotDone(format!("{self}: {failure}")))?;
+            checked.map_err(|failure| Failure::Failed(format!("{self}: {failure}")))?;
         }
         Ok(())
     }
@@ -131,7 +131,7 @@ impl ImportOrigin {
     /// Sends all items to `out`, or stops early if the receiver is dropped.
     pub(super) async fn read(&self, wanted: &ImportFilter, out: Sender<SourceEvent>) -> Result<(), Failure> {
         let read = match self {
-            ImportOrigin::Running(route, login, kind) => {
+            ImportOrigin::LiveServer(route, login, kind) => {
                 let transport = Transport::with_route((**route).clone(), login.clone());
                 match transport {
                     Ok(transport) => {
@@ -154,7 +154,7 @@ impl ImportOrigin {
                 let path = path.clone();
                 read_blocking(out, move |each| read_file(&path, each)).await
             }
-            ImportOrigin::Folder(path) => {
+            ImportOrigin::Directory(path) => {
                 let path = path.clone();
                 read_blocking(out, move |each| read_data_dir(&path, each)).await
             }
@@ -167,23 +167,23 @@ impl ImportOrigin {
         match read {
             // If the receiver stopped, it reports the cause.
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
-            Err(error @ SourceError::Client(ClientError::NotAllowed(_))) => Err(Failure::NotDone(format!(
+            Err(error @ SourceError::Client(ClientError::NotAllowed(_))) => Err(Failure::Failed(format!(
                 "{self}: {error}; specify a user of the remote server with --remote-user and RNACOS_REMOTE_PASSWORD"
             ))),
             Err(error) => {
-                let (place, why) = (self.to_string(), error.to_string());
+                let (place, reason) = (self.to_string(), error.to_string());
                 // File errors already start with the file name.
-                let why = why.strip_prefix(&format!("{place}: ")).unwrap_or(&why);
-                Err(Failure::NotDone(format!("{place}: {why}")))
+                let reason = reason.strip_prefix(&format!("{place}: ")).unwrap_or(&reason);
+                Err(Failure::Failed(format!("{place}: {reason}")))
             }
         }
     }
 }
 
-pub(crate) fn remote_route(remote: &Remote) -> Result<Route, Failure> {
+pub(crate) fn remote_route(remote: &RemoteRegistryArgs) -> Result<Route, Failure> {
     let url = client::nacos_url(&remote.at).map_err(ClientError::from)?;
     let files = TlsFiles {
-        authorities: remote.remote_ca_file.clone(),
+        ca_file: remote.remote_ca_file.clone(),
         ..TlsFiles::default()
     };
     let tls = url.is_tls.then(|| Tls::new(&files)).transpose();
@@ -195,11 +195,11 @@ pub(crate) fn remote_route(remote: &Remote) -> Result<Route, Failure> {
     })
 }
 
-pub(crate) fn remote_credentials(remote: &Remote) -> Result<Credentials, Failure> {
+pub(crate) fn remote_credentials(remote: &RemoteRegistryArgs) -> Result<Credentials, Failure> {
     match (&remote.remote_token, &remote.remote_user, &remote.remote_password) {
         (Some(token), ..) => Ok(Credentials::Token(token.clone())),
         (None, Some(user), Some(password)) => Ok(Credentials::Password(user.clone(), vec![password.clone()])),
-        (None, Some(user), None) => Err(Failure::NotDone(format!(
+        (None, Some(user), None) => Err(Failure::Failed(format!(
             "no password for user {user}; set RNACOS_REMOTE_PASSWORD"
         ))),
         (None, None, _) => Ok(Credentials::None),

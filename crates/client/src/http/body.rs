@@ -22,10 +22,10 @@ impl Body {
     /// The next chunk; `None` at the end.
     ///
     /// # Errors
-    /// The connection was interrupted, or no data arrived for [`Limits::answer`].
+    /// The connection was interrupted, or no data arrived for [`Limits::response`].
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         loop {
-            let within = self.limits.answer;
+            let within = self.limits.response;
             let frame = timeout(within, self.incoming.frame()).await;
             let frame = frame
                 .map_err(|_| HttpError::Broken(format!("no data received for {} s", within.as_secs())))?;
@@ -42,11 +42,11 @@ impl Body {
     /// # Errors
     /// As [`Body::next`], or the body is larger than [`Limits::body_bytes`].
     pub async fn read_to_end(mut self) -> Result<Bytes> {
-        let most = self.limits.body_bytes;
+        let max = self.limits.body_bytes;
         let mut whole = BytesMut::new();
         while let Some(part) = self.next().await? {
-            if whole.len() + part.len() > most {
-                return Err(HttpError::TooLarge(most));
+            if whole.len() + part.len() > max {
+                return Err(HttpError::TooLarge(max));
             }
             whole.extend_from_slice(&part);
         }

@@ -39,7 +39,7 @@ pub(crate) async fn open_for_http2(
             return Ok(Either::Left(socket));
         };
         let secured = tls.for_http2().connect(&url.host, socket).await;
-        Ok(Either::Right(secured.map_err(|why| unreachable_error(url, why))?))
+        Ok(Either::Right(secured.map_err(|reason| unreachable_error(url, reason))?))
     };
     with_connect_timeout(route, Box::pin(opening)).await
 }
@@ -58,14 +58,14 @@ async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output =
 async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let url = &route.url;
     let tls = route.tls.as_ref().filter(|_| url.is_tls);
-    let why = |why: String| unreachable_error(url, why);
+    let reason = |reason: String| unreachable_error(url, reason);
     let Some(proxy) = &route.proxy else {
         let socket = open_tcp_stream(route).await?;
         return match tls {
-            None => http_handshake(socket).await.map_err(why),
-            Some(tls) => http_handshake(tls.connect(&url.host, socket).await.map_err(why)?)
+            None => http_handshake(socket).await.map_err(reason),
+            Some(tls) => http_handshake(tls.connect(&url.host, socket).await.map_err(reason)?)
                 .await
-                .map_err(why),
+                .map_err(reason),
         };
     };
     if let Ok(address) = url.host.parse::<IpAddr>()
@@ -73,15 +73,15 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     {
         return Err(forbidden_address_error(url, address));
     }
-    let through = |why: String| unreachable_error(url, format!("proxy {}: {why}", proxy.authority()));
+    let through = |reason: String| unreachable_error(url, format!("proxy {}: {reason}", proxy.authority()));
     let socket = open_socket(&proxy.host, proxy.port).await;
     let socket = socket.map_err(|error| through(error.to_string()))?;
     match tls {
         None => http_handshake(socket).await.map_err(through),
         Some(tls) => {
             let tunnel = open_proxy_tunnel(socket, url, proxy).await.map_err(through)?;
-            let secured = tls.connect(&url.host, tunnel).await.map_err(why)?;
-            http_handshake(secured).await.map_err(why)
+            let secured = tls.connect(&url.host, tunnel).await.map_err(reason)?;
+            http_handshake(secured).await.map_err(reason)
         }
     }
 }
@@ -124,8 +124,8 @@ where
     let found = resolve(url.host.clone(), url.port).await;
     let found = found.map_err(|error| unreachable_error(url, error.to_string()))?;
     let is_allowed = |at: &SocketAddr| route.rule.allows_address(at.ip(), at.port());
-    let (allowed, refused): (Vec<_>, Vec<_>) = found.into_iter().partition(is_allowed);
-    if let (None, Some(at)) = (allowed.first(), refused.first()) {
+    let (allowed, rejected): (Vec<_>, Vec<_>) = found.into_iter().partition(is_allowed);
+    if let (None, Some(at)) = (allowed.first(), rejected.first()) {
         return Err(forbidden_address_error(url, at.ip()));
     }
     let opened = connect_first_responding(allowed, connect).await;
@@ -170,18 +170,18 @@ async fn open_proxy_tunnel(
         .method(Method::CONNECT)
         .uri(url.authority())
         .header(HOST, url.authority());
-    if let Some(login) = &proxy.login {
+    if let Some(login) = &proxy.credentials {
         request = request.header(PROXY_AUTHORIZATION, login.basic_auth_header());
     }
     let request = request.body(Empty::new()).map_err(|error| error.to_string())?;
-    let answer = sender
+    let response = sender
         .send_request(request)
         .await
         .map_err(|error| error.to_string())?;
-    if !answer.status().is_success() {
-        return Err(format!("it returned HTTP {}", answer.status()));
+    if !response.status().is_success() {
+        return Err(format!("it returned HTTP {}", response.status()));
     }
-    let upgraded = hyper::upgrade::on(answer).await;
+    let upgraded = hyper::upgrade::on(response).await;
     upgraded.map(TokioIo::new).map_err(|error| error.to_string())
 }
 

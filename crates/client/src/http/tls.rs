@@ -21,7 +21,7 @@ use domain::model::with_causes;
 pub struct TlsFiles {
     /// CA certificates that sign the server's certificate, or that certificate itself. Defaults to the system trust
     /// store.
-    pub authorities: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
     /// Client certificate, for servers that request one.
     pub certificate: Option<PathBuf>,
     /// Private key of the client certificate. By default, it is read from the certificate file.
@@ -73,14 +73,14 @@ impl Tls {
         let config = match files.client_cert_paths()? {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
-                let (certificates, key_read) = (certificates(certificate)?, private_key(key)?);
+                let (certificates, key_read) = (read_certificates(certificate)?, read_private_key(key)?);
                 let config = config.with_client_auth_cert(certificates, key_read);
                 config.map_err(|error| {
-                    let why = format!(
+                    let reason = format!(
                         "the certificate cannot be used with the private key in {}: {error}",
                         key.display()
                     );
-                    invalid_file_error(certificate, why)
+                    invalid_file_error(certificate, reason)
                 })?
             }
         };
@@ -129,16 +129,16 @@ impl Tls {
 }
 
 fn load_trust_verifier(files: &TlsFiles) -> Result<TrustVerifier> {
-    match &files.authorities {
-        Some(file) => TrustVerifier::new(certificates(file)?)
+    match &files.ca_file {
+        Some(file) => TrustVerifier::new(read_certificates(file)?)
             .ok_or_else(|| invalid_file_error(file, "the file contains no valid CA certificate")),
         None => {
-            TrustVerifier::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority)
+            TrustVerifier::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoCaCertificate)
         }
     }
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     let found = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect::<std::result::Result<Vec<_>, _>>)
         .map_err(|error| invalid_file_error(path, error))?;
@@ -148,12 +148,12 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     Ok(found)
 }
 
-fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
+fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
     PrivateKeyDer::from_pem_file(path).map_err(|error| {
         let text = std::fs::read_to_string(path).unwrap_or_default();
         if text.contains("ENCRYPTED") {
-            let why = "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
-            return invalid_file_error(path, why);
+            let reason = "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
+            return invalid_file_error(path, reason);
         }
         match error {
             pem::Error::NoItemsFound => invalid_file_error(path, "the file contains no PEM private key"),
@@ -162,9 +162,9 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
     })
 }
 
-fn invalid_file_error(path: &Path, why: impl std::fmt::Display) -> HttpError {
+fn invalid_file_error(path: &Path, reason: impl std::fmt::Display) -> HttpError {
     HttpError::File {
         path: path.to_owned(),
-        why: why.to_string(),
+        why: reason.to_string(),
     }
 }

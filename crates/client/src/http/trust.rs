@@ -18,7 +18,7 @@ use x509_cert::ext::pkix::SubjectAltName;
 /// The trusted certificates.
 #[derive(Clone, Debug)]
 pub(super) struct TrustVerifier {
-    authorities: Arc<WebPkiServerVerifier>,
+    ca_verifier: Arc<WebPkiServerVerifier>,
     certificates: Arc<[CertificateDer<'static>]>,
     /// The required server name, which overrides that of the connection.
     name: Option<ServerName<'static>>,
@@ -30,7 +30,7 @@ impl TrustVerifier {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());
         Some(TrustVerifier {
-            authorities: WebPkiServerVerifier::builder(Arc::new(roots)).build().ok()?,
+            ca_verifier: WebPkiServerVerifier::builder(Arc::new(roots)).build().ok()?,
             certificates: certificates.into(),
             name: None,
         })
@@ -56,7 +56,7 @@ impl ServerCertVerifier for TrustVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let name = self.name.as_ref().unwrap_or(name);
         let signed = self
-            .authorities
+            .ca_verifier
             .verify_server_cert(shown, intermediates, name, ocsp, now);
         let Err(error) = signed else { return signed };
         let Ok(decoded) = Certificate::from_der(shown) else {
@@ -83,7 +83,7 @@ impl ServerCertVerifier for TrustVerifier {
         shown: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls12_signature(message, shown, signature)
+        self.ca_verifier.verify_tls12_signature(message, shown, signature)
     }
 
     fn verify_tls13_signature(
@@ -92,11 +92,11 @@ impl ServerCertVerifier for TrustVerifier {
         shown: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls13_signature(message, shown, signature)
+        self.ca_verifier.verify_tls13_signature(message, shown, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.authorities.supported_verify_schemes()
+        self.ca_verifier.supported_verify_schemes()
     }
 }
 

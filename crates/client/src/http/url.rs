@@ -19,7 +19,7 @@ pub struct Url {
     /// Path prefix of the server, without a trailing slash.
     pub prefix: String,
     /// Credentials before the `@`. The client automatically sends only those of a proxy.
-    pub login: Option<UrlCredentials>,
+    pub credentials: Option<UrlCredentials>,
 }
 
 /// Credentials in a URL, percent-decoded, as `name:password`. The second field is the undecoded form, if it differs.
@@ -71,7 +71,7 @@ impl Url {
     /// As [`Url::parse`], with another default port for `http`.
     pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
         // Error messages must not contain the password.
-        let wrong = || HttpError::NotUrl(domain::model::without_credentials(text));
+        let wrong = || HttpError::InvalidUrl(domain::model::without_credentials(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let is_tls = scheme.eq_ignore_ascii_case("https");
         // The URL parser would silently drop some whitespace characters.
@@ -93,7 +93,7 @@ impl Url {
             host: host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned() + zone,
             port: url.port().unwrap_or(if is_tls { 443 } else { http_port }),
             prefix: as_written(url.path().trim_end_matches('/')),
-            login: has_login.then(|| {
+            credentials: has_login.then(|| {
                 let parts = [url.username(), url.password().unwrap_or_default()];
                 let written = parts.map(as_written).join(":");
                 let decoded: Vec<u8> = percent_decode_str(&written).collect();

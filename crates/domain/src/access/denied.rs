@@ -35,7 +35,7 @@ pub enum AccessDenied {
     NameTaken,
     /// The LDAP directory or identity provider is unresponsive.
     #[error("the LDAP server or identity provider is not responding: try again later")]
-    CompanySilent,
+    ProviderUnavailable,
     /// Human users must log in with external accounts, and this user has a local password.
     #[error("local passwords are for applications only: log in with your SSO or LDAP account")]
     OnlyForApplications,
@@ -52,7 +52,7 @@ impl AccessDenied {
     pub fn is_temporary(self) -> bool {
         matches!(
             self,
-            AccessDenied::Starting | AccessDenied::CompanySilent | AccessDenied::NotStored
+            AccessDenied::Starting | AccessDenied::ProviderUnavailable | AccessDenied::NotStored
         )
     }
 }

@@ -32,7 +32,7 @@ pub struct User {
     /// Tokens issued before this log index are invalid. A password change advances this index.
     pub tokens_since: u64,
     /// External account that the user logs in with. Such a user has no password.
-    pub company: Option<Arc<ExternalUser>>,
+    pub external: Option<Arc<ExternalUser>>,
     /// A locked user has no access.
     pub locked: bool,
 }
@@ -44,14 +44,14 @@ impl User {
             password,
             created: index,
             tokens_since: index,
-            company: None,
+            external: None,
             locked: false,
         }
     }
 
     /// Whether the user is not locked and its external account is not known to be deleted or disabled.
     pub fn is_active(&self) -> bool {
-        !self.locked && self.company.as_ref().is_none_or(|company| !company.has_left)
+        !self.locked && self.external.as_ref().is_none_or(|company| !company.is_deactivated)
     }
 }
 
@@ -59,7 +59,7 @@ impl User {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirectoryEdit {
     /// Creates the first administrator. Rejected if the cluster has ever had one.
-    Begin {
+    CreateFirstAdmin {
         /// Name of the user.
         user: Box<str>,
         /// Hash of the password.
@@ -121,7 +121,7 @@ pub enum DirectoryEdit {
         actions: Actions,
     },
     /// Stores the token signing secret, unless the cluster already has one.
-    KeepSecret(Box<str>),
+    InitSecret(Box<str>),
     /// Sets whether applications must log in.
     RequireLogins(bool),
     /// Creates an API token.
@@ -136,9 +136,9 @@ pub enum DirectoryEdit {
     /// Changes the token signing secrets.
     ChangeSecrets(SecretsChange),
     /// Deletes the retired signing secrets that have expired by this Unix time, in seconds.
-    ForgetSecrets(u64),
+    PruneSecrets(u64),
     /// Records the first login of an external account, or a login with changed roles.
-    CompanyLogin(ExternalLogin),
+    ExternalLogin(ExternalLogin),
     /// Links a user to an external account and disables its password.
     Link {
         /// Name of the user to link.
@@ -147,7 +147,7 @@ pub enum DirectoryEdit {
         account: Account,
     },
     /// Records the status of an external account without changing its roles. Requires feature level 4.
-    CompanyAnswer {
+    AccountStatus {
         /// The SSO or LDAP account whose status is recorded.
         account: Account,
         /// Login time, as Unix time in milliseconds; `None` if the account is deleted or disabled.
@@ -176,7 +176,7 @@ pub enum DirectoryError {
     NoRole,
     /// The cluster already has, or has had, an administrator.
     #[error("an administrator already exists")]
-    Begun,
+    AlreadyInitialized,
     /// The cluster would be left without an administrator.
     #[error("cannot remove the last administrator")]
     LastAdministrator,
@@ -191,7 +191,7 @@ pub enum DirectoryError {
     NameTaken,
     /// The cluster has no administrator yet.
     #[error("the first administrator must have a local password")]
-    NotBegun,
+    NotInitialized,
 }
 
 /// New value of one stored row. All rows together make up the directory.
@@ -206,7 +206,7 @@ pub enum DirectoryChange {
         /// Name of the user.
         user: Arc<str>,
         /// Whether the user has the role after the change.
-        there: bool,
+        exists: bool,
     },
     /// A permission was granted or revoked.
     Permission {
@@ -217,10 +217,10 @@ pub enum DirectoryChange {
         /// The allowed actions.
         actions: Actions,
         /// Whether the role has the permission after the change.
-        there: bool,
+        exists: bool,
     },
     /// The first administrator was created.
-    Begun,
+    Initialized,
     /// The secret that signs tokens.
     Secret(Arc<str>),
     /// Whether applications need a login.
@@ -245,7 +245,7 @@ pub struct Directory {
     roles: BTreeMap<Arc<str>, Arc<BTreeSet<Arc<str>>>>,
     /// Resource patterns and actions by role, omitting roles without permissions.
     permissions: BTreeMap<Arc<str>, Arc<BTreeSet<PermissionRule>>>,
-    begun: bool,
+    initialized: bool,
     secret: Option<Arc<str>>,
     /// The configured and retired token signing secrets.
     secrets: Arc<TokenSecrets>,
@@ -274,10 +274,10 @@ impl Directory {
         index: u64,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         match edit {
-            DirectoryEdit::Begin { user, password } if !self.begun => {
+            DirectoryEdit::CreateFirstAdmin { user, password } if !self.initialized => {
                 Ok(first_administrator_changes(user, password, index))
             }
-            DirectoryEdit::Begin { .. } => Err(DirectoryError::Begun),
+            DirectoryEdit::CreateFirstAdmin { .. } => Err(DirectoryError::AlreadyInitialized),
             DirectoryEdit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
                 Err(DirectoryError::Exists)
             }
@@ -313,8 +313,8 @@ impl Directory {
                 *actions,
                 false,
             )]),
-            DirectoryEdit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
-            DirectoryEdit::KeepSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
+            DirectoryEdit::InitSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
+            DirectoryEdit::InitSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
             DirectoryEdit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
             DirectoryEdit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
             DirectoryEdit::CreateToken { name, token } => self.create_token(name, token),
@@ -323,12 +323,12 @@ impl Directory {
                 None => Vec::new(),
             }),
             DirectoryEdit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
-            DirectoryEdit::ForgetSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
-            DirectoryEdit::ForgetSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
+            DirectoryEdit::PruneSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
+            DirectoryEdit::PruneSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
                 self.secrets.without_expired(*now_s),
             ))]),
-            DirectoryEdit::CompanyLogin(login) => self.external_login(login, index),
-            DirectoryEdit::CompanyAnswer { account, login_ms } => {
+            DirectoryEdit::ExternalLogin(login) => self.external_login(login, index),
+            DirectoryEdit::AccountStatus { account, login_ms } => {
                 self.record_account_status(account, *login_ms)
             }
             DirectoryEdit::Link { user, account } => self.link_external_account(user, account, index),
@@ -381,16 +381,16 @@ impl Directory {
     }
 
     fn change_secrets(&self, change: &SecretsChange, index: u64) -> Vec<DirectoryChange> {
-        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.set) {
+        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
             return Vec::new();
         }
         // Without an administrator there are no tokens, and the set-up code in the logs depends on the secret.
-        let is_replaced = self.begun || self.secret.is_none();
+        let is_replaced = self.initialized || self.secret.is_none();
         let before = self.secret.as_ref().filter(|_| is_replaced);
         let after = self.secrets.with_change_applied(change, before, index);
         let mut changes = vec![DirectoryChange::Secrets(Arc::new(after))];
         if is_replaced {
-            changes.push(DirectoryChange::Secret(change.made.as_ref().into()));
+            changes.push(DirectoryChange::Secret(change.generated.as_ref().into()));
         }
         changes
     }
@@ -419,11 +419,11 @@ impl Directory {
         index: u64,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
-        let keep_tokens = keep_tokens && before.company.is_none();
+        let keep_tokens = keep_tokens && before.external.is_none();
         let after = User {
             password: password.clone(),
             tokens_since: if keep_tokens { before.tokens_since } else { index },
-            company: None,
+            external: None,
             ..User::clone(before)
         };
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
@@ -467,7 +467,7 @@ impl Directory {
     ) -> Result<(), DirectoryError> {
         let counts = |name: &&str| {
             let user = self.users.get(*name);
-            user.is_none_or(|user| user.company.is_none() && !user.locked)
+            user.is_none_or(|user| user.external.is_none() && !user.locked)
         };
         let mut administrators = self.users_with_role(ADMINISTRATOR_ROLE).filter(counts).peekable();
         if role != ADMINISTRATOR_ROLE || administrators.peek().is_none() || administrators.any(stays) {
@@ -480,18 +480,18 @@ impl Directory {
     pub fn apply_change(&mut self, change: DirectoryChange) {
         match change {
             DirectoryChange::User(name, user) => self.apply_user(name, user),
-            DirectoryChange::Binding { role, user, there } => {
-                update_set_membership(&mut self.roles, user, role, there)
+            DirectoryChange::Binding { role, user, exists } => {
+                update_set_membership(&mut self.roles, user, role, exists)
             }
             DirectoryChange::Permission {
                 role,
                 resource,
                 actions,
-                there,
+                exists,
             } => {
-                update_set_membership(&mut self.permissions, role, (resource, actions), there);
+                update_set_membership(&mut self.permissions, role, (resource, actions), exists);
             }
-            DirectoryChange::Begun => self.begun = true,
+            DirectoryChange::Initialized => self.initialized = true,
             DirectoryChange::Secret(secret) => self.secret = Some(secret),
             DirectoryChange::Secrets(secrets) => self.secrets = secrets,
             DirectoryChange::LoginsRequired(required) => self.logins_required = required,
@@ -509,7 +509,7 @@ impl Directory {
     }
 
     fn apply_user(&mut self, name: Arc<str>, user: Option<User>) {
-        let account = |user: &User| user.company.as_ref().map(|company| company.account.clone());
+        let account = |user: &User| user.external.as_ref().map(|company| company.account.clone());
         let after = user.as_ref().and_then(account);
         let before = match user {
             Some(user) => self.users.insert(Arc::clone(&name), Arc::new(user)),
@@ -536,7 +536,7 @@ impl Directory {
 
     /// Returns whether the cluster has ever had an administrator.
     pub fn is_initialized(&self) -> bool {
-        self.begun
+        self.initialized
     }
 
     /// The generated token signing secret, which is used if no secret is configured.
@@ -723,7 +723,7 @@ impl Directory {
         } else {
             self.users.get(user)
         };
-        let company = user.and_then(|user| user.company.as_ref()).into_iter();
+        let company = user.and_then(|user| user.external.as_ref()).into_iter();
         company
             .flat_map(|company| company.roles.iter())
             .map(AsRef::as_ref)
@@ -768,24 +768,24 @@ fn first_administrator_changes(user: &str, password: &PasswordHash, index: u64) 
     vec![
         DirectoryChange::User(user.into(), Some(User::new(password.clone(), index))),
         binding_change(ADMINISTRATOR_ROLE, user, true),
-        DirectoryChange::Begun,
+        DirectoryChange::Initialized,
     ]
 }
 
-fn binding_change(role: &str, user: &str, there: bool) -> DirectoryChange {
+fn binding_change(role: &str, user: &str, exists: bool) -> DirectoryChange {
     DirectoryChange::Binding {
         role: role.into(),
         user: user.into(),
-        there,
+        exists,
     }
 }
 
-fn permission_change(role: &str, resource: &str, actions: Actions, there: bool) -> DirectoryChange {
+fn permission_change(role: &str, resource: &str, actions: Actions, exists: bool) -> DirectoryChange {
     DirectoryChange::Permission {
         role: role.into(),
         resource: resource.into(),
         actions,
-        there,
+        exists,
     }
 }
 

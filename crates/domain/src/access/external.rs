@@ -37,12 +37,12 @@ pub struct ExternalUser {
     /// Roles mapped from the account's groups, in ascending order.
     pub roles: Arc<[Arc<str>]>,
     /// Whether the identity provider did not report the groups, so no roles are mapped.
-    pub lacks_groups: bool,
+    pub groups_missing: bool,
     /// Time of the latest stored login, as Unix time in milliseconds; 0 before the first login.
     pub login_ms: i64,
     /// Whether the LDAP server has reported the account as deleted or disabled since the last login. Requires
     /// feature level 4.
-    pub has_left: bool,
+    pub is_deactivated: bool,
 }
 
 /// A login with an external account.
@@ -51,14 +51,14 @@ pub struct ExternalLogin {
     /// Name for a new user, in lower case. If the account already has a user, that user keeps its name.
     pub user: Box<str>,
     /// The account and its roles, as reported by the source at this login.
-    pub company: ExternalUser,
+    pub external: ExternalUser,
 }
 
 impl ExternalUser {
     /// Returns whether `other` has the same data, so that the login need not be stored.
     pub fn has_same_login_data(&self, other: &ExternalUser) -> bool {
-        (&self.account, &self.roles, self.lacks_groups) == (&other.account, &other.roles, other.lacks_groups)
-            && self.has_left == other.has_left
+        (&self.account, &self.roles, self.groups_missing) == (&other.account, &other.roles, other.groups_missing)
+            && self.is_deactivated == other.is_deactivated
     }
 }
 
@@ -74,7 +74,7 @@ impl Directory {
         if self.accounts.is_empty() {
             return None;
         }
-        let company = self.user(user)?.company.as_ref()?;
+        let company = self.user(user)?.external.as_ref()?;
         Some(&company.account.source)
     }
 
@@ -86,9 +86,9 @@ impl Directory {
         // The first administrator must have a local password. Otherwise the first external user to log in could become
         // administrator.
         if !self.is_initialized() {
-            return Err(DirectoryError::NotBegun);
+            return Err(DirectoryError::NotInitialized);
         }
-        let account = &login.company.account;
+        let account = &login.external.account;
         let Some(name) = self.user_of_account(&account.source, &account.id) else {
             if self
                 .users()
@@ -100,8 +100,8 @@ impl Directory {
                 return Err(DirectoryError::TooMany);
             }
             let user = User {
-                company: Some(Arc::new(login.company.clone())),
-                ..User::new(PasswordHash::none(), index)
+                external: Some(Arc::new(login.external.clone())),
+                ..User::new(PasswordHash::placeholder(), index)
             };
             return Ok(vec![DirectoryChange::User(
                 login.user.as_ref().into(),
@@ -113,14 +113,14 @@ impl Directory {
             return Err(DirectoryError::Locked);
         }
         if before
-            .company
+            .external
             .as_ref()
-            .is_some_and(|stored| stored.has_same_login_data(&login.company))
+            .is_some_and(|stored| stored.has_same_login_data(&login.external))
         {
             return Ok(Vec::new());
         }
         let after = User {
-            company: Some(Arc::new(login.company.clone())),
+            external: Some(Arc::new(login.external.clone())),
             ..User::clone(before)
         };
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
@@ -138,10 +138,10 @@ impl Directory {
             .and_then(|name| self.user_with_name(name))
             .ok_or(DirectoryError::NoUser)?;
         let mut after = User::clone(before);
-        if let Some(company) = after.company.as_mut().map(Arc::make_mut) {
+        if let Some(company) = after.external.as_mut().map(Arc::make_mut) {
             match login_ms {
                 Some(login_ms) => company.login_ms = company.login_ms.max(login_ms),
-                None => company.has_left = true,
+                None => company.is_deactivated = true,
             }
         }
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
@@ -162,14 +162,14 @@ impl Directory {
         let company = ExternalUser {
             account: account.clone(),
             roles: Arc::default(),
-            lacks_groups: false,
+            groups_missing: false,
             login_ms: 0,
-            has_left: false,
+            is_deactivated: false,
         };
         let after = User {
-            password: PasswordHash::none(),
+            password: PasswordHash::placeholder(),
             tokens_since: index,
-            company: Some(Arc::new(company)),
+            external: Some(Arc::new(company)),
             ..User::clone(before)
         };
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])

@@ -89,7 +89,7 @@ impl PasswordHash {
     }
 
     /// A placeholder that matches no password.
-    pub fn none() -> PasswordHash {
+    pub fn placeholder() -> PasswordHash {
         PasswordHash(Box::default())
     }
 
@@ -157,7 +157,7 @@ mod tests {
         assert!(hash.verify("correct horse") && !hash.verify("correct horse "));
         assert_eq!(format!("{hash:?}"), "***");
         assert!(!PasswordHash::from_stored_hash("no hash").verify("no hash"));
-        assert!(!PasswordHash::none().verify(""));
+        assert!(!PasswordHash::placeholder().verify(""));
         // Created by a Nacos server for the password `nacos`.
         let theirs =
             PasswordHash::from_stored_hash("$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu");

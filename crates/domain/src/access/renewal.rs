@@ -74,7 +74,7 @@ impl RevokedSessions {
     }
 
     /// All logged-out sessions, each with the time until which it is tracked.
-    pub fn all(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub fn session_expiries(&self) -> impl Iterator<Item = (u64, u64)> {
         self.until_s.iter().map(|(id, until_s)| (*id, *until_s))
     }
 
@@ -182,7 +182,7 @@ mod tests {
         for id in 3..=REVOKED_SESSIONS_MAX as u64 + 2 {
             ended.record_logout(id, 200 + id, 100);
         }
-        assert_eq!(ended.all().count(), REVOKED_SESSIONS_MAX);
+        assert_eq!(ended.session_expiries().count(), REVOKED_SESSIONS_MAX);
         assert!(!ended.is_revoked(login(2)) && ended.is_revoked(login(3)));
     }
 }

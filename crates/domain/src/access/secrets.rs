@@ -31,7 +31,7 @@ pub struct TokenSecrets {
     /// Log index at which `cluster` was set.
     pub since: u64,
     /// Secrets configured in the node settings.
-    pub set: Vec<Arc<str>>,
+    pub configured: Vec<Arc<str>>,
     /// Secrets that no longer sign tokens, newest last.
     pub former: Vec<FormerSecret>,
 }
@@ -51,9 +51,9 @@ pub struct SecretsChange {
     /// Name of the cluster.
     pub cluster: Box<str>,
     /// A newly generated signing secret for the cluster.
-    pub made: Box<str>,
+    pub generated: Box<str>,
     /// Secrets configured in the settings of the node.
-    pub set: Vec<Box<str>>,
+    pub configured: Vec<Box<str>>,
     /// Time until which the previous secrets are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
@@ -63,7 +63,7 @@ impl TokenSecrets {
     pub fn is_up_to_date(&self, cluster: &str, set: &[Box<str>]) -> bool {
         *self.cluster == *cluster
             && self
-                .set
+                .configured
                 .iter()
                 .map(AsRef::as_ref)
                 .eq(set.iter().map(AsRef::as_ref))
@@ -74,20 +74,20 @@ impl TokenSecrets {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
-    /// Returns the secrets after applying a change from the log entry with this index. `made` is the current cluster
+    /// Returns the secrets after applying a change from the log entry with this index. `created` is the current cluster
     /// secret, if the change replaces it.
     pub(super) fn with_change_applied(
         &self,
         change: &SecretsChange,
-        made: Option<&Arc<str>>,
+        created: Option<&Arc<str>>,
         index: u64,
     ) -> TokenSecrets {
         let is_other_cluster = *self.cluster != *change.cluster;
-        let set: Vec<Arc<str>> = change.set.iter().map(|secret| secret.as_ref().into()).collect();
+        let configured: Vec<Arc<str>> = change.configured.iter().map(|secret| secret.as_ref().into()).collect();
         let ends_all = !is_other_cluster
-            && !self.set.is_empty()
-            && !set.is_empty()
-            && !set.iter().any(|secret| self.set.contains(secret));
+            && !self.configured.is_empty()
+            && !configured.is_empty()
+            && !configured.iter().any(|secret| self.configured.contains(secret));
         let mut former = Vec::new();
         if !ends_all {
             former.extend(self.former.iter().map(|former| FormerSecret {
@@ -98,18 +98,18 @@ impl TokenSecrets {
                     former.until_s
                 },
             }));
-            former.extend(self.set.iter().chain(made).map(|secret| FormerSecret {
+            former.extend(self.configured.iter().chain(created).map(|secret| FormerSecret {
                 secret: Arc::clone(secret),
                 until_s: change.until_s,
             }));
-            former.retain(|former| !set.contains(&former.secret));
+            former.retain(|former| !configured.contains(&former.secret));
             let surplus = former.len().saturating_sub(FORMER_SECRETS_MAX);
             former.drain(..surplus);
         }
         TokenSecrets {
             cluster: change.cluster.as_ref().into(),
             since: if is_other_cluster { index } else { self.since },
-            set,
+            configured,
             former,
         }
     }
@@ -125,7 +125,7 @@ impl TokenSecrets {
 /// Redacts the secrets.
 impl std::fmt::Debug for TokenSecrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (set, former) = (self.set.len(), self.former.len());
+        let (set, former) = (self.configured.len(), self.former.len());
         write!(
             f,
             "{set} configured and {former} previous secrets of cluster {}",
@@ -140,7 +140,7 @@ impl std::fmt::Debug for SecretsChange {
         write!(
             f,
             "{} configured secrets of cluster {}",
-            self.set.len(),
+            self.configured.len(),
             self.cluster
         )
     }
@@ -152,15 +152,15 @@ mod tests {
 
     const GRACE_PERIOD_END_S: u64 = 500;
 
-    /// The secrets after a change, where `made` is the current cluster secret.
-    fn secrets_after_change(before: &TokenSecrets, cluster: &str, made: &str, set: &[&str]) -> TokenSecrets {
+    /// The secrets after a change, where `created` is the current cluster secret.
+    fn secrets_after_change(before: &TokenSecrets, cluster: &str, created: &str, set: &[&str]) -> TokenSecrets {
         let change = SecretsChange {
             cluster: cluster.into(),
-            made: "new".into(),
-            set: set.iter().map(|secret| (*secret).into()).collect(),
+            generated: "new".into(),
+            configured: set.iter().map(|secret| (*secret).into()).collect(),
             until_s: GRACE_PERIOD_END_S,
         };
-        before.with_change_applied(&change, Some(&made.into()), 7)
+        before.with_change_applied(&change, Some(&created.into()), 7)
     }
 
     fn former_secrets(secrets: &TokenSecrets) -> Vec<&str> {
@@ -200,8 +200,8 @@ mod tests {
     fn toggling_setting_keeps_secret_count_bounded() {
         let mut secrets = TokenSecrets::default();
         for turn in 0..100 {
-            let made = format!("made {turn}");
-            secrets = secrets_after_change(&secrets, "one", &made, if turn % 2 == 0 { &["a"] } else { &[] });
+            let created = format!("made {turn}");
+            secrets = secrets_after_change(&secrets, "one", &created, if turn % 2 == 0 { &["a"] } else { &[] });
         }
         assert_eq!(secrets.former.len(), FORMER_SECRETS_MAX);
         assert_eq!(former_secrets(&secrets).last(), Some(&"made 99"));

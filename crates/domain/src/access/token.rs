@@ -79,7 +79,7 @@ pub enum KeyError {
 
 /// The secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
 pub struct TokenKeys {
-    signs: SigningKey,
+    signing_key: SigningKey,
     accepted: Vec<AcceptedKey>,
     /// The base64-encoded secrets, as configured.
     secrets: Vec<Box<str>>,
@@ -105,7 +105,7 @@ impl TokenKeys {
         });
         let accepted: Vec<AcceptedKey> = accepted.collect::<Result<_, KeyError>>()?;
         Ok(TokenKeys {
-            signs: accepted.first().ok_or(KeyError::Short)?.key.clone(),
+            signing_key: accepted.first().ok_or(KeyError::Short)?.key.clone(),
             accepted,
             secrets,
         })
@@ -125,7 +125,7 @@ impl TokenKeys {
 
     /// Creates a signed token with these claims.
     pub fn sign(&self, claims: &Claims) -> String {
-        jwt::encode(self.signs.algorithm(), claims, |text| self.signs.sign(text))
+        jwt::encode(self.signing_key.algorithm(), claims, |text| self.signing_key.sign(text))
     }
 
     /// Verifies a token and returns its claims.
@@ -135,7 +135,7 @@ impl TokenKeys {
     pub fn verify_token(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let token = Jwt::parse(token).ok_or(TokenError::Malformed)?;
         let fits = |one: &&AcceptedKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
-        let mut why = TokenError::Malformed;
+        let mut reason = TokenError::Malformed;
         for accepted in self.accepted.iter().filter(fits) {
             if accepted.key.verify_signature(&token) {
                 let claims: Claims = token.claims().ok_or(TokenError::Malformed)?;
@@ -143,9 +143,9 @@ impl TokenKeys {
                     .then_some(claims)
                     .ok_or(TokenError::Expired);
             }
-            why = TokenError::Signature;
+            reason = TokenError::Signature;
         }
-        Err(why)
+        Err(reason)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`AGENT_SUMMARY_GROUP`] | [`encode_agent_name`]d name |
+//! | [`AgentSummary`]: the fields shared by all versions, and the list of versions | [`AGENT_SUMMARY_GROUP`] | [`encode_agent_name`]d name |
 //! | the card of one version | [`AGENT_CARD_GROUP`] | encoded name, `-`, version |
 //!
 //! **Two card formats.** Since A2A 1.0, a card lists `supportedInterfaces`. Earlier versions have one endpoint in
@@ -279,7 +279,7 @@ impl Endpoint {
         fields.map(of_field).to_vec()
     }
 
-    fn field(&self, name: &str) -> Option<&str> {
+    fn metadata_value(&self, name: &str) -> Option<&str> {
         let wanted = format!("{ENDPOINT_METADATA_PREFIX}{name}__");
         let found = self.metadata.iter().find(|(key, _)| *key == wanted);
         found
@@ -289,19 +289,19 @@ impl Endpoint {
 
     fn url(&self) -> String {
         let is_encrypted = self
-            .field("supportTls")
+            .metadata_value("supportTls")
             .is_some_and(|text| text.eq_ignore_ascii_case("true"));
-        let scheme = match self.field("protocol") {
+        let scheme = match self.metadata_value("protocol") {
             Some(protocol) if !protocol.eq_ignore_ascii_case("http") => protocol,
             _ if is_encrypted => "https",
             _ => "http",
         };
         let mut url = format!("{scheme}://{}", address::join_host_port(&self.address, self.port));
-        if let Some(path) = self.field("path") {
+        if let Some(path) = self.metadata_value("path") {
             url.push_str(if path.starts_with('/') { "" } else { "/" });
             url.push_str(path);
         }
-        if let Some(query) = self.field("query") {
+        if let Some(query) = self.metadata_value("query") {
             url.push('?');
             url.push_str(query);
         }
@@ -310,10 +310,10 @@ impl Endpoint {
 
     fn interface(&self, card: &Object) -> Value {
         let transport = self
-            .field("transport")
+            .metadata_value("transport")
             .or_else(|| string_field(card, "preferredTransport"));
         let protocol_version = self
-            .field("protocolVersion")
+            .metadata_value("protocolVersion")
             .or_else(|| string_field(card, "protocolVersion"));
         let mut interface = json!({
             "url": self.url(),
@@ -321,7 +321,7 @@ impl Endpoint {
             "protocolBinding": transport,
             "protocolVersion": protocol_version,
         });
-        if let (Some(tenant), Some(fields)) = (self.field("tenant"), interface.as_object_mut()) {
+        if let (Some(tenant), Some(fields)) = (self.metadata_value("tenant"), interface.as_object_mut()) {
             fields.insert("tenant".to_owned(), tenant.into());
         }
         interface
@@ -355,12 +355,12 @@ const LATEST_FIELD: &str = "latest";
 
 /// The fields shared by all versions of an agent, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Summary(pub Object);
+pub struct AgentSummary(pub Object);
 
-impl Summary {
+impl AgentSummary {
     /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
-    pub fn read(content: &[u8]) -> Option<Summary> {
-        summary::read(content).map(Summary)
+    pub fn parse(content: &[u8]) -> Option<AgentSummary> {
+        summary::read(content).map(AgentSummary)
     }
 
     /// Name of the agent.
@@ -385,7 +385,7 @@ impl Summary {
     }
 
     /// Adds or updates a version. It becomes the latest if it is the first or if `as_latest` is set.
-    pub fn release(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
+    pub fn release_version(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
         let version = string_field(card, "version").unwrap_or_default().to_owned();
         let as_latest = as_latest || self.versions().next().is_none();
         let mut all = array_field(&self.0, "versionDetails").to_vec();
@@ -412,7 +412,7 @@ impl Summary {
 
     /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
     /// version remains.
-    pub fn remove(&mut self, version: &str) -> bool {
+    pub fn remove_version(&mut self, version: &str) -> bool {
         let was_latest = string_field(&self.0, "latestPublishedVersion") == Some(version);
         let is_any_left = summary::remove_version(&mut self.0, version, LATEST_FIELD);
         if was_latest && let Some(latest) = self.latest().map(str::to_owned) {
@@ -427,7 +427,7 @@ impl Summary {
     }
 
     /// Serializes the summary as config content.
-    pub fn write(&self) -> String {
+    pub fn to_config_content(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
 }
@@ -537,19 +537,19 @@ mod tests {
     #[test]
     fn summary_tracks_versions() {
         let card = |version: &str| object(json!({"name": "a", "version": version, "description": version}));
-        let mut summary = Summary::default();
-        summary.release(&card("1.0.0"), "SERVICE", false, 0);
-        summary.release(&card("2.0.0"), "URL", false, 1_000);
+        let mut summary = AgentSummary::default();
+        summary.release_version(&card("1.0.0"), "SERVICE", false, 0);
+        summary.release_version(&card("2.0.0"), "URL", false, 1_000);
         assert_eq!(
             (summary.latest(), summary.registration_type()),
             (Some("1.0.0"), Some("SERVICE"))
         );
-        assert!(summary.remove("1.0.0"));
+        assert!(summary.remove_version("1.0.0"));
         assert_eq!(
             (summary.latest(), &summary.0["versionDetails"][0]["latest"]),
             (Some("2.0.0"), &json!(true))
         );
-        assert!(!summary.remove("2.0.0"));
-        assert_eq!(Summary::read(summary.write().as_bytes()), Some(summary));
+        assert!(!summary.remove_version("2.0.0"));
+        assert_eq!(AgentSummary::parse(summary.to_config_content().as_bytes()), Some(summary));
     }
 }

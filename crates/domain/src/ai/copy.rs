@@ -65,16 +65,16 @@ pub struct ExportedAiVersion {
     #[serde(skip)]
     pub md5: Option<Md5>,
     /// The stored content; empty until it has been fetched.
-    #[serde(serialize_with = "write_content", deserialize_with = "read_content")]
+    #[serde(serialize_with = "serialize_content", deserialize_with = "deserialize_content")]
     #[cfg_attr(feature = "openapi", schemars(with = "String", extend("contentEncoding" = "base64")))]
     pub content: Bytes,
 }
 
-fn write_content<S: Serializer>(content: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_content<S: Serializer>(content: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&STANDARD.encode(content))
 }
 
-fn read_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+fn deserialize_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
     let decoded = STANDARD.decode(String::deserialize(deserializer)?);
     decoded.map(Bytes::from).map_err(serde::de::Error::custom)
 }
@@ -95,9 +95,9 @@ impl ExportedAiVersion {
                 "the author, message and description must each have at most {DESCRIPTION_CHARS_MAX} characters"
             ));
         }
-        check_tags(&self.settings.tags).map_err(|refusal| refusal.to_string())?;
+        check_tags(&self.settings.tags).map_err(|rejection| rejection.to_string())?;
         match self.kind {
-            Kind::Prompt => match Prompt::read(&self.content) {
+            Kind::Prompt => match Prompt::from_json(&self.content) {
                 Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
                 Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),

@@ -3,7 +3,7 @@
 //!
 //! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`MCP_SUMMARY_GROUP`] | `ID-mcp-versions.json` |
+//! | [`McpServerSummary`]: the fields shared by all versions, and the list of versions | [`MCP_SUMMARY_GROUP`] | `ID-mcp-versions.json` |
 //! | one version, without its tools | [`MCP_SERVER_GROUP`] | `ID-VERSION-mcp-server.json` |
 //! | tools of a version | [`MCP_TOOLS_GROUP`] | `ID-VERSION-mcp-tools.json` |
 //! | resources of a version | [`MCP_RESOURCES_GROUP`] | `ID-VERSION-mcp-resources.json` |
@@ -177,7 +177,7 @@ pub struct ServiceRef {
 
 impl ServiceRef {
     /// Parses a service reference. The namespace, group and service name are required.
-    pub fn read(value: &Value) -> Option<ServiceRef> {
+    pub fn parse(value: &Value) -> Option<ServiceRef> {
         let fields = value.as_object()?;
         let part = |name| string_field(fields, name).map(str::to_owned);
         Some(ServiceRef {
@@ -233,7 +233,7 @@ pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
     {
         return Some(front);
     }
-    ServiceRef::read(remote.get("serviceRef")?)
+    ServiceRef::parse(remote.get("serviceRef")?)
 }
 
 /// All services that a specification refers to.
@@ -241,7 +241,7 @@ pub fn service_references(server: &Object) -> Vec<ServiceRef> {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return Vec::new();
     };
-    let back = remote.get("serviceRef").and_then(ServiceRef::read);
+    let back = remote.get("serviceRef").and_then(ServiceRef::parse);
     back.into_iter()
         .chain(frontend_service_refs(remote).flatten())
         .collect()
@@ -252,7 +252,7 @@ fn frontend_service_refs(remote: &Object) -> impl Iterator<Item = Option<Service
     let front = array_field(remote, "frontEndpointConfigList").iter();
     front
         .filter(|one| one.get("endpointType").is_some_and(|kind| kind == "REF"))
-        .map(|one| ServiceRef::read(one.get("endpointData")?))
+        .map(|one| ServiceRef::parse(one.get("endpointData")?))
 }
 
 /// Sets the service reference of a specification.
@@ -271,19 +271,19 @@ pub type Address = (String, u16);
 
 /// Backend and frontend addresses of a version. `instances` must return the addresses of a service in a stable order,
 /// because clients compare entire responses.
-pub fn addresses(
+pub fn resolve_endpoints(
     server: &Object,
     instances: impl Fn(&ServiceRef) -> Vec<Address>,
 ) -> (Vec<Value>, Vec<Value>) {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return (Vec::new(), Vec::new());
     };
-    let service = remote.get("serviceRef").and_then(ServiceRef::read);
+    let service = remote.get("serviceRef").and_then(ServiceRef::parse);
     let back: Vec<_> = service.iter().flat_map(&instances).collect();
     let protocol = service.and_then(|service| service.protocol);
     let back = back.iter().map(|address| {
         let path = remote.get("exportPath").cloned();
-        endpoint(address, protocol.clone().map(Value::from), path, None)
+        endpoint_json(address, protocol.clone().map(Value::from), path, None)
     });
     let back: Vec<_> = back.collect();
     let mut front = Vec::new();
@@ -293,11 +293,11 @@ pub fn addresses(
     {
         let filled = |address: &Address| {
             let field = |name: &str| one.get(name).cloned();
-            endpoint(address, field("protocol"), field("path"), field("headers"))
+            endpoint_json(address, field("protocol"), field("path"), field("headers"))
         };
         match string_field(one, "endpointType") {
             Some("REF") => {
-                let service = one.get("endpointData").and_then(ServiceRef::read);
+                let service = one.get("endpointData").and_then(ServiceRef::parse);
                 front.extend(
                     service
                         .iter()
@@ -317,7 +317,7 @@ pub fn addresses(
     (back, front)
 }
 
-fn endpoint(
+fn endpoint_json(
     (address, port): &Address,
     protocol: Option<Value>,
     path: Option<Value>,
@@ -346,12 +346,12 @@ const IS_LATEST_FIELD: &str = "is_latest";
 
 /// The fields shared by all versions of a server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Summary(pub Object);
+pub struct McpServerSummary(pub Object);
 
-impl Summary {
+impl McpServerSummary {
     /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
-    pub fn read(content: &[u8]) -> Option<Summary> {
-        summary::read(content).map(Summary)
+    pub fn parse(content: &[u8]) -> Option<McpServerSummary> {
+        summary::read(content).map(McpServerSummary)
     }
 
     /// Name of the server.
@@ -505,7 +505,7 @@ mod tests {
                 "description": version, "frontProtocol": null}),
             )
         };
-        let mut summary = Summary::default();
+        let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1.0.0"), false, 0);
         assert_eq!(summary.latest(), Some("1.0.0"), "the first version is the latest");
         summary.release_version("7", &server("1.10.0"), false, 1_000);
@@ -518,7 +518,7 @@ mod tests {
             (summary.latest(), &summary.0["description"]),
             (Some("1.9.0"), &json!("1.9.0"))
         );
-        let again = Summary::read(summary.to_config_content().as_bytes()).expect("a summary");
+        let again = McpServerSummary::parse(summary.to_config_content().as_bytes()).expect("a summary");
         assert_eq!(again, summary);
         assert_eq!(
             summary.version("1.9.0"),
@@ -530,14 +530,14 @@ mod tests {
         assert!(!summary.remove_version("1.10.0"));
         assert_eq!(summary.latest(), None);
         for wrong in ["", "[]", "{}", r#"{"name":""}"#, r#"{"name":7}"#] {
-            assert_eq!(Summary::read(wrong.as_bytes()), None, "{wrong}");
+            assert_eq!(McpServerSummary::parse(wrong.as_bytes()), None, "{wrong}");
         }
     }
 
     #[test]
     fn version_changes_keep_server_disabled() {
         let server = |version: &str| object(json!({"name": "weather", "version": version, "enabled": true}));
-        let mut summary = Summary::default();
+        let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1"), true, 0);
         assert_eq!(summary.0[ENABLED_FIELD], true);
         summary.0.insert(ENABLED_FIELD.to_owned(), false.into());
@@ -562,7 +562,7 @@ mod tests {
             ],
         }}));
         let instances = |service: &ServiceRef| vec![(format!("10.0.0.{}", service.service.len()), 80)];
-        let (back, front) = addresses(&server, instances);
+        let (back, front) = resolve_endpoints(&server, instances);
         let first = json!({"address": "10.0.0.4", "port": 80, "protocol": "http", "path": "/sse"});
         assert_eq!(back, std::slice::from_ref(&first));
         let others = [

@@ -34,7 +34,7 @@ impl Prompt {
     ///
     /// # Errors
     /// The content is not a valid prompt.
-    pub fn read(content: &[u8]) -> serde_json::Result<Prompt> {
+    pub fn from_json(content: &[u8]) -> serde_json::Result<Prompt> {
         serde_json::from_slice(content)
     }
 
@@ -42,7 +42,7 @@ impl Prompt {
     ///
     /// # Errors
     /// Never fails in practice, because all fields are strings.
-    pub fn write(&self) -> serde_json::Result<Bytes> {
+    pub fn to_json(&self) -> serde_json::Result<Bytes> {
         serde_json::to_vec(self).map(Bytes::from)
     }
 }

@@ -295,11 +295,11 @@ impl Resource {
         let replaced = draft.map(|at| (at, self.versions.remove(at)));
         let version = match self.available_version(wanted) {
             Ok(version) => version,
-            Err(refusal) => {
+            Err(rejection) => {
                 if let Some((at, draft)) = replaced {
                     self.versions.insert(at, draft);
                 }
-                return Err(refusal);
+                return Err(rejection);
             }
         };
         let mut contents: VersionContentChanges = replaced
@@ -368,9 +368,9 @@ impl Resource {
             .highest_published_version()
             .and_then(|stored| Version::parse_short(&stored.version));
         match (named, newest) {
-            (Some(named), Some(newest)) if named <= newest => newest.next(),
+            (Some(named), Some(newest)) if named <= newest => newest.next_patch(),
             (Some(named), _) => named,
-            (None, Some(newest)) => newest.next(),
+            (None, Some(newest)) => newest.next_patch(),
             (None, None) => Version::first(),
         }
     }
@@ -407,7 +407,7 @@ impl Resource {
         let greatest = versions
             .filter_map(|stored| Version::parse_short(&stored.version))
             .max();
-        greatest.map_or_else(Version::first, |version| version.next())
+        greatest.map_or_else(Version::first, |version| version.next_patch())
     }
 
     /// Replaces the content of the draft.

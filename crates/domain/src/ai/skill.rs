@@ -65,7 +65,7 @@ impl File {
 pub enum InvalidSkill {
     /// The file cannot be read as a zip file.
     #[error("invalid zip file: {0}")]
-    NoZip(String),
+    InvalidZip(String),
     /// The upload exceeds a limit.
     #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_BYTES_MAX >> 20, ZIP_BYTES_MAX >> 20)]
     TooLarge,
@@ -79,13 +79,13 @@ pub enum InvalidSkill {
     PathEncoding(String),
     /// There is no `SKILL.md`.
     #[error("the zip file contains no SKILL.md")]
-    NoMain,
+    MissingSkillMd,
     /// The upload contains several skills, but one was expected.
     #[error("the zip file contains multiple skills ({0}): upload them one by one, or use upload/batch")]
-    Several(String),
+    MultipleSkills(String),
     /// Two directories in an upload contain skills with the same name.
     #[error("two directories contain a skill named {0}: rename one of them")]
-    Twice(String),
+    DuplicateName(String),
     /// `SKILL.md` contains invalid UTF-8 at the given line number.
     #[error("SKILL.md, line {0}: invalid UTF-8; save the file as UTF-8")]
     Encoding(usize),
@@ -93,7 +93,7 @@ pub enum InvalidSkill {
     #[error(
         "SKILL.md, line 1: the file must begin with front matter (a name and a description between two --- lines)"
     )]
-    NoBlock,
+    MissingFrontMatter,
     /// A line of the front matter cannot be parsed.
     #[error(
         "SKILL.md, line {0}: invalid YAML; use only NAME: VALUE between the --- lines, and quote multi-line values"
@@ -160,7 +160,7 @@ pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
     if signatures.take(ZIP_ENTRY_SIGNATURES_MAX + 1).count() > ZIP_ENTRY_SIGNATURES_MAX {
         return Err(InvalidSkill::TooLarge);
     }
-    let no_zip = |error: &dyn std::fmt::Display| InvalidSkill::NoZip(error.to_string());
+    let no_zip = |error: &dyn std::fmt::Display| InvalidSkill::InvalidZip(error.to_string());
     let mut zip = ZipArchive::new(Cursor::new(packed)).map_err(|error| no_zip(&error))?;
     let (mut files, mut rest) = (Files::new(), UNPACKED_BYTES_MAX as u64);
     for place in 0..zip.len() {
@@ -297,11 +297,11 @@ impl Skill {
     pub fn from_files(mut files: Files) -> Result<Skill, InvalidSkill> {
         let dirs = skill_directories(&files);
         let files = match dirs.as_slice() {
-            [] => return Err(InvalidSkill::NoMain),
+            [] => return Err(InvalidSkill::MissingSkillMd),
             [dir] => take_directory(&mut files, dir),
-            _ => return Err(InvalidSkill::Several(format_paths(dirs))),
+            _ => return Err(InvalidSkill::MultipleSkills(format_paths(dirs))),
         };
-        let fields = front_matter::read(&files.get(SKILL_MD_FILE_NAME).ok_or(InvalidSkill::NoMain)?.content)?;
+        let fields = front_matter::read(&files.get(SKILL_MD_FILE_NAME).ok_or(InvalidSkill::MissingSkillMd)?.content)?;
         let field = |name| fields.get(name).ok_or(InvalidSkill::Missing(name));
         let name = field("name")?;
         check_name(&name.text).map_err(|bad| InvalidSkill::NameAt(name.line, Box::new(bad)))?;
@@ -316,13 +316,13 @@ impl Skill {
     /// Reads all skills in an upload, at any depth. Also returns the reason why each remaining path was skipped.
     pub fn all_from_files(mut files: Files) -> (Vec<Skill>, Vec<(String, InvalidSkill)>) {
         let others = paths_outside_skills(&files).into_iter();
-        let mut failed: Vec<_> = others.map(|path| (path, InvalidSkill::NoMain)).collect();
+        let mut failed: Vec<_> = others.map(|path| (path, InvalidSkill::MissingSkillMd)).collect();
         let mut skills: Vec<Skill> = Vec::new();
         for dir in skill_directories(&files) {
             let shown = dir.trim_end_matches('/').to_owned();
             match Skill::from_files(take_directory(&mut files, &dir)) {
                 Ok(skill) if skills.iter().any(|other| other.name == skill.name) => {
-                    failed.push((shown, InvalidSkill::Twice(skill.name)));
+                    failed.push((shown, InvalidSkill::DuplicateName(skill.name)));
                 }
                 Ok(skill) => skills.push(skill),
                 Err(reason) => failed.push((shown, reason)),
@@ -367,7 +367,7 @@ impl Skill {
     /// # Errors
     /// See [`InvalidSkill`].
     pub fn from_card(card: &Object) -> Result<Skill, InvalidSkill> {
-        let main = string_field(card, "skillMd").ok_or(InvalidSkill::NoMain)?;
+        let main = string_field(card, "skillMd").ok_or(InvalidSkill::MissingSkillMd)?;
         let mut files = Files::from([(SKILL_MD_FILE_NAME.to_owned(), File::non_executable(main))]);
         let mut bytes = main.len();
         for one in card
@@ -441,7 +441,7 @@ impl Skill {
 pub fn pack_files(files: &Files, dir: &str) -> Result<Vec<u8>, InvalidSkill> {
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    let failed = |error: &dyn std::fmt::Display| InvalidSkill::NoZip(error.to_string());
+    let failed = |error: &dyn std::fmt::Display| InvalidSkill::InvalidZip(error.to_string());
     for (path, file) in files {
         let options = if file.is_executable {
             options.unix_permissions(0o755)

@@ -25,15 +25,15 @@ impl Version {
 
     /// Parses a complete version.
     pub fn parse(text: &str) -> Option<Version> {
-        Version::read(text, false)
+        Version::parse_components(text, false)
     }
 
     /// Like [`Version::parse`], but missing numbers default to 0, so `1.0` and `v1` are `1.0.0`.
     pub fn parse_short(text: &str) -> Option<Version> {
-        Version::read(text.trim().trim_start_matches(['v', 'V']), true)
+        Version::parse_components(text.trim().trim_start_matches(['v', 'V']), true)
     }
 
-    fn read(text: &str, may_be_short: bool) -> Option<Version> {
+    fn parse_components(text: &str, may_be_short: bool) -> Option<Version> {
         if text.len() > LENGTH_MAX {
             return None;
         }
@@ -50,14 +50,14 @@ impl Version {
                 None => return None,
             };
         }
-        let is_right = |part: &str| {
+        let is_correct = |part: &str| {
             let is_number = part.bytes().all(|byte| byte.is_ascii_digit());
             let is_text = part
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
             !part.is_empty() && is_text && (!is_number || parse_numeric_identifier(part).is_some())
         };
-        if parts.next().is_some() || pre_release.is_some_and(|text| !text.split('.').all(is_right)) {
+        if parts.next().is_some() || pre_release.is_some_and(|text| !text.split('.').all(is_correct)) {
             return None;
         }
         Some(Version {
@@ -68,7 +68,7 @@ impl Version {
 
     /// The next patch version. After a pre-release this is the release itself.
     #[must_use]
-    pub fn next(&self) -> Version {
+    pub fn next_patch(&self) -> Version {
         let [major, minor, patch] = self.numbers;
         let patch = if self.pre_release.is_empty() {
             patch.saturating_add(1)
@@ -84,9 +84,9 @@ impl Version {
 
 /// Parses a number without leading zeros.
 fn parse_numeric_identifier(digits: &str) -> Option<u64> {
-    let is_right =
+    let is_correct =
         digits.bytes().all(|byte| byte.is_ascii_digit()) && (digits == "0" || !digits.starts_with('0'));
-    is_right.then(|| digits.parse().ok()).flatten()
+    is_correct.then(|| digits.parse().ok()).flatten()
 }
 
 impl fmt::Display for Version {
@@ -190,11 +190,11 @@ mod tests {
 
     #[test]
     fn next_version_increments_patch() {
-        let next = |text: &str| Version::parse(text).expect("a version").next().to_string();
+        let next = |text: &str| Version::parse(text).expect("a version").next_patch().to_string();
         assert_eq!(next("0.0.1"), "0.0.2");
         assert_eq!(next("1.2.3-beta"), "1.2.3");
         assert!(
-            Version::parse("1.2.3").expect("a version") < Version::parse("1.2.3").expect("a version").next()
+            Version::parse("1.2.3").expect("a version") < Version::parse("1.2.3").expect("a version").next_patch()
         );
     }
 }

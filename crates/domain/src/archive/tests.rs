@@ -249,10 +249,10 @@ fn archive_without_configs_is_rejected() {
         archive_from_entries(&[("export/.metadata.yml", list), ("G/a", "1")]),
     ];
     for file in loose {
-        let refused = open(file);
+        let rejected = open(file);
         assert!(
-            matches!(&refused, Err(ArchiveError::Empty { unrecognized }) if !unrecognized.is_empty()),
-            "{refused:?}"
+            matches!(&rejected, Err(ArchiveError::Empty { unrecognized }) if !unrecognized.is_empty()),
+            "{rejected:?}"
         );
     }
 }
@@ -334,7 +334,7 @@ fn empty_export_differs_from_lost_manifest() {
 fn corruption_and_zip_bombs_are_reported() {
     for file in [&b""[..], b"hello", b"PK\x05\x06"] {
         let opened = open(Bytes::from_static(file));
-        assert!(matches!(opened, Err(ArchiveError::NoZip(_))), "{opened:?}");
+        assert!(matches!(opened, Err(ArchiveError::InvalidZip(_))), "{opened:?}");
     }
     let file = write_archive(
         ManifestFormat::V2,

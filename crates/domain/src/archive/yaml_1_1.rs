@@ -12,7 +12,7 @@ pub(super) struct ReplacedCharacters {
     /// The character that ended each line.
     breaks: Vec<char>,
     /// The placeholder for [`BYTE_ORDER_MARK`]: a character that does not occur in the file.
-    stand_in: Option<char>,
+    bom_placeholder: Option<char>,
 }
 
 /// Converts the text to YAML 1.2; `None` if it contains no characters that the two versions treat
@@ -26,10 +26,10 @@ pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
     let original = ReplacedCharacters {
         breaks: text.chars().filter(is_break).collect(),
         // Unicode reserves these noncharacters for internal use by programs.
-        stand_in: ('\u{fdd0}'..='\u{fdef}').find(|character| !text.contains(*character)),
+        bom_placeholder: ('\u{fdd0}'..='\u{fdef}').find(|character| !text.contains(*character)),
     };
     let modern = |character| match character {
-        BYTE_ORDER_MARK => original.stand_in.unwrap_or(BYTE_ORDER_MARK),
+        BYTE_ORDER_MARK => original.bom_placeholder.unwrap_or(BYTE_ORDER_MARK),
         _ if YAML_1_1_LINE_BREAKS.contains(&character) => '\n',
         _ => character,
     };
@@ -44,7 +44,7 @@ impl ReplacedCharacters {
         let mut breaks = breaks.unwrap_or_default().iter().copied();
         let restored = |character| match character {
             '\n' => breaks.next().unwrap_or('\n'),
-            _ if Some(character) == self.stand_in => BYTE_ORDER_MARK,
+            _ if Some(character) == self.bom_placeholder => BYTE_ORDER_MARK,
             _ => character,
         };
         value.chars().map(restored).collect()

@@ -21,7 +21,7 @@ pub struct Step {
 /// The operation that a step performs on a config version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepChange {
-    /// Publishes the version. [`Publish::expectation`] and [`Publish::earlier`] are not used in a batch.
+    /// Publishes the version. [`Publish::precondition`] and [`Publish::imported_history`] are not used in a batch.
     Publish(Box<Publish>),
     /// Removes the version. A missing version is not an error, unless the step expects one.
     Remove(Removal),
@@ -33,9 +33,9 @@ pub enum StepChange {
 pub enum StepPrecondition {
     /// No precondition.
     #[default]
-    Anything,
+    Any,
     /// The version must not exist.
-    Nothing,
+    Absent,
     /// The version must exist, and its content must have this MD5.
     Content(Md5),
 }
@@ -45,7 +45,7 @@ pub enum StepPrecondition {
 pub enum BatchStepError {
     /// The precondition of the step is not met.
     #[error("somebody has changed it meanwhile")]
-    Unexpected,
+    PreconditionFailed,
     /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
@@ -74,7 +74,7 @@ pub struct ValidatedStep<'a> {
 impl Step {
     /// Whether the step removes a gray version.
     pub fn removes_gray_version(&self) -> bool {
-        matches!(&self.change, StepChange::Remove(removal) if removal.variant.is_some())
+        matches!(&self.change, StepChange::Remove(removal) if removal.gray_name.is_some())
     }
 
     /// Creates a step that publishes a config version.
@@ -119,11 +119,11 @@ impl Step {
     /// Name of the gray version that the step changes; `None` for the stable version.
     pub fn gray_name(&self) -> Option<&str> {
         match &self.change {
-            StepChange::Publish(publish) => match &publish.variant {
+            StepChange::Publish(publish) => match &publish.version {
                 VersionSelector::Formal => None,
                 VersionSelector::Gray { name, .. } => Some(name),
             },
-            StepChange::Remove(removal) => removal.variant.as_deref(),
+            StepChange::Remove(removal) => removal.gray_name.as_deref(),
         }
     }
 
@@ -138,8 +138,8 @@ impl Step {
     fn meets_precondition(&self, stored: &StoredConfigVersions) -> bool {
         let found = self.current_md5(stored);
         match self.expected {
-            StepPrecondition::Anything => true,
-            StepPrecondition::Nothing => found.is_none(),
+            StepPrecondition::Any => true,
+            StepPrecondition::Absent => found.is_none(),
             StepPrecondition::Content(md5) => found == Some(md5),
         }
     }
@@ -153,13 +153,13 @@ impl Step {
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays,
-            keeps_all: true,
+            stores_all_attributes: true,
         };
         match &self.change {
             StepChange::Remove(removal) => Ok(change::remove(before, removal, numbers)),
             StepChange::Publish(publish) => match change::publish(before, publish, numbers) {
                 Ok(edit) => Ok(Some(edit)),
-                Err(PublishRejection::CasMismatch) => Err(BatchStepError::Unexpected),
+                Err(PublishRejection::CasMismatch) => Err(BatchStepError::PreconditionFailed),
                 Err(PublishRejection::Gray(error)) => Err(BatchStepError::Gray(error)),
             },
         }
@@ -181,11 +181,11 @@ pub fn evaluate_batch(
     for (position, step) in steps.iter().enumerate() {
         let now = seen.entry(step.key()).or_insert_with(|| stored(step.key()));
         if !step.meets_precondition(now) {
-            return Err((position, BatchStepError::Unexpected));
+            return Err((position, BatchStepError::PreconditionFailed));
         }
         let edit = step
             .compute_edit(now, numbers(position))
-            .map_err(|refusal| (position, refusal))?;
+            .map_err(|rejection| (position, rejection))?;
         let Some(edit) = edit else { continue };
         let before = now.clone();
         match &edit.after {

@@ -110,12 +110,12 @@ pub struct Publish {
     /// Data key of an encrypted config. The server stores the key without interpreting it.
     pub encrypted_data_key: String,
     /// Condition for the publish (compare and set).
-    pub expectation: PublishPrecondition,
+    pub precondition: PublishPrecondition,
     /// The version to publish.
-    pub variant: VersionSelector,
+    pub version: VersionSelector,
     /// History imported from another registry, oldest first. It is stored only if the config has no history
     /// yet. Requires feature level 3.
-    pub earlier: Vec<ImportedChange>,
+    pub imported_history: Vec<ImportedChange>,
     /// Author, time, client address and reason of the change.
     pub authorship: Authorship,
 }
@@ -145,11 +145,11 @@ impl ImportedChange {
             key: key.clone(),
             config_id: numbers.config,
             operation: self.operation,
-            variant: VersionSelector::Formal,
+            version: VersionSelector::Formal,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
             attributes: self.attributes.clone().into_shared(),
-            is_whole: true,
+            has_all_attributes: true,
             at_ms: self.at_ms,
             user: self.user.clone(),
             ip: self.ip.clone(),
@@ -176,9 +176,9 @@ impl Publish {
             effect: None,
             schema: None,
             encrypted_data_key: String::new(),
-            expectation: PublishPrecondition::None,
-            variant: VersionSelector::Formal,
-            earlier: Vec::new(),
+            precondition: PublishPrecondition::None,
+            version: VersionSelector::Formal,
+            imported_history: Vec::new(),
             authorship,
         }
     }
@@ -204,9 +204,9 @@ impl Publish {
             effect,
             schema,
             encrypted_data_key,
-            expectation: _,
-            variant: _,
-            earlier: _,
+            precondition: _,
+            version: _,
+            imported_history: _,
             authorship: _,
         } = self;
         let given = |text: &Option<String>| text.as_deref().map(Box::from);
@@ -231,7 +231,7 @@ pub struct Removal {
     /// Key of the config to remove.
     pub key: ConfigKey,
     /// Name of the gray version; `None` for the stable version.
-    pub variant: Option<String>,
+    pub gray_name: Option<String>,
     /// Author, time, client address and reason of the change.
     pub authorship: Authorship,
 }
@@ -253,7 +253,7 @@ pub struct VersionsBefore<'a> {
     /// The gray versions.
     pub grays: &'a GrayVersions,
     /// Whether gray version rows and history rows store all attributes. True from feature level 3.
-    pub keeps_all: bool,
+    pub stores_all_attributes: bool,
 }
 
 /// Result of a change. Every change adds exactly one history row.
@@ -264,7 +264,7 @@ pub struct ConfigChangeResult {
     /// The history row of the change.
     pub history: ConfigHistoryRow,
     /// Whether the change is visible to clients, because the content or a rule differs.
-    pub noticeable: bool,
+    pub affects_clients: bool,
 }
 
 /// The versions to be stored after a change.
@@ -300,11 +300,11 @@ pub fn publish(
     publish: &Publish,
     numbers: ChangeIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
-    let mut edit = match &publish.variant {
+    let mut edit = match &publish.version {
         VersionSelector::Formal => publish_stable(before, publish, numbers),
         VersionSelector::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
-    edit.history.is_whole = before.keeps_all;
+    edit.history.has_all_attributes = before.stores_all_attributes;
     Ok(edit)
 }
 
@@ -314,7 +314,7 @@ pub fn remove(
     removal: &Removal,
     numbers: ChangeIds,
 ) -> Option<ConfigChangeResult> {
-    let (mut history, after) = match &removal.variant {
+    let (mut history, after) = match &removal.gray_name {
         None => {
             let history = stable_history_row(before.formal?, Operation::Delete, &removal.authorship, numbers);
             (history, VersionsAfter::NoFormal)
@@ -329,11 +329,11 @@ pub fn remove(
             (history, after)
         }
     };
-    history.is_whole = before.keeps_all;
+    history.has_all_attributes = before.stores_all_attributes;
     Some(ConfigChangeResult {
         after,
         history,
-        noticeable: true,
+        affects_clients: true,
     })
 }
 
@@ -343,7 +343,7 @@ fn publish_stable(
     numbers: ChangeIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     let old = before.formal;
-    check_expectation(publish, old.map(|entry| entry.md5))?;
+    check_precondition(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
     let entry = Entry {
         key: old.map_or_else(|| publish.key.clone(), |entry| entry.key.clone()),
@@ -363,7 +363,7 @@ fn publish_stable(
         Some(old) => stable_history_row(old, Operation::Update, &publish.authorship, numbers),
         None => stable_history_row(&entry, Operation::Insert, &publish.authorship, numbers),
     };
-    let noticeable = old.is_none_or(|old| old.md5 != entry.md5);
+    let affects_clients = old.is_none_or(|old| old.md5 != entry.md5);
     let detail = EntryWithAuthor {
         entry,
         user: publish.authorship.user.clone(),
@@ -372,7 +372,7 @@ fn publish_stable(
     Ok(ConfigChangeResult {
         after: VersionsAfter::Formal(Box::new(detail)),
         history,
-        noticeable,
+        affects_clients,
     })
 }
 
@@ -388,13 +388,13 @@ fn publish_gray(
         return Err(GrayError::RuleFormat.into());
     }
     let old = before.grays.by_name(name);
-    check_expectation(publish, old.map(|gray| gray.md5))?;
+    check_precondition(publish, old.map(|gray| gray.md5))?;
     if old.is_none() && before.grays.as_slice().len() >= GRAY_VERSIONS_MAX {
         return Err(GrayError::TooMany.into());
     }
     let now_ms = publish.authorship.now_ms;
     let mut attributes = publish.attributes(old.map(|gray| &*gray.attributes));
-    if !before.keeps_all {
+    if !before.stores_all_attributes {
         attributes = Attributes {
             kind: attributes.kind,
             app_name: attributes.app_name,
@@ -421,17 +421,17 @@ fn publish_gray(
         Some(old) => gray_history_row(old, Operation::Update, &publish.authorship, numbers),
         None => gray_history_row(&gray, Operation::Insert, &publish.authorship, numbers),
     };
-    let noticeable = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
+    let affects_clients = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
     let all = before.grays.with_version_replaced(name, Some(gray.clone()));
     Ok(ConfigChangeResult {
         after: VersionsAfter::Gray(gray, all),
         history,
-        noticeable,
+        affects_clients,
     })
 }
 
-fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
-    match (publish.expectation, stored) {
+fn check_precondition(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
+    match (publish.precondition, stored) {
         (PublishPrecondition::Md5(expected), Some(stored)) if expected != stored => {
             Err(PublishRejection::CasMismatch)
         }
@@ -450,11 +450,11 @@ fn stable_history_row(
         key: entry.key.clone(),
         config_id: entry.id,
         operation,
-        variant: VersionSelector::Formal,
+        version: VersionSelector::Formal,
         content: entry.content.clone(),
         md5: entry.md5,
         attributes: Arc::clone(&entry.attributes),
-        is_whole: false,
+        has_all_attributes: false,
         at_ms: authorship.now_ms,
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),
@@ -474,14 +474,14 @@ fn gray_history_row(
         key: gray.key.clone(),
         config_id: gray.id,
         operation,
-        variant: VersionSelector::Gray {
+        version: VersionSelector::Gray {
             name: gray.name.clone(),
             rule: gray.rule.clone(),
         },
         content: gray.content.clone(),
         md5: gray.md5,
         attributes: Arc::clone(&gray.attributes),
-        is_whole: false,
+        has_all_attributes: false,
         at_ms: authorship.now_ms,
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),

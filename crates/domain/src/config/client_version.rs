@@ -6,7 +6,7 @@ use crate::model::Md5;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientConfigVersion {
     /// The client has no content for the config.
-    Nothing,
+    Absent,
     /// Content with this MD5.
     Md5(Md5),
     /// A string that is not an MD5, so it differs from every config.
@@ -17,7 +17,7 @@ impl ClientConfigVersion {
     /// Parses the string sent by a client.
     pub fn parse(text: &str) -> ClientConfigVersion {
         if text.trim().is_empty() {
-            return ClientConfigVersion::Nothing;
+            return ClientConfigVersion::Absent;
         }
         Md5::from_hex(text.trim()).map_or(ClientConfigVersion::Other, ClientConfigVersion::Md5)
     }
@@ -26,14 +26,14 @@ impl ClientConfigVersion {
     pub fn md5_string(self) -> String {
         match self {
             ClientConfigVersion::Md5(md5) => md5.to_string(),
-            ClientConfigVersion::Nothing | ClientConfigVersion::Other => String::new(),
+            ClientConfigVersion::Absent | ClientConfigVersion::Other => String::new(),
         }
     }
 
     /// Returns whether the client has the current version; `current` is `None` if the config does not exist.
     pub fn is_up_to_date(self, current: Option<Md5>) -> bool {
         match self {
-            ClientConfigVersion::Nothing => current.is_none(),
+            ClientConfigVersion::Absent => current.is_none(),
             ClientConfigVersion::Md5(md5) => current == Some(md5),
             ClientConfigVersion::Other => false,
         }

@@ -70,7 +70,7 @@ pub struct ConfigHistoryRow {
     /// Kind of the change.
     pub operation: Operation,
     /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
-    pub variant: VersionSelector,
+    pub version: VersionSelector,
     /// The config content before or after the change, depending on the [`Operation`].
     pub content: Bytes,
     /// MD5 of `content`.
@@ -79,7 +79,7 @@ pub struct ConfigHistoryRow {
     pub attributes: Arc<Attributes>,
     /// Whether `attributes` is complete. Rows from feature levels below 3 have only type, application and encrypted
     /// data key.
-    pub is_whole: bool,
+    pub has_all_attributes: bool,
     /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.

@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::hash::BuildHasher;
 
-use storage::SecretHash;
+use storage::SecretHashBuilder;
 
 use super::{ConfigId, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
@@ -21,7 +21,7 @@ const CHUNK_LEN_MAX: usize = 512;
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// The chunks, in order. No chunk is empty.
-    pieces: Vec<Vec<IndexedConfigName>>,
+    chunks: Vec<Vec<IndexedConfigName>>,
     len: usize,
     /// Number of configs in each group.
     groups: HashMap<Box<str>, usize>,
@@ -55,7 +55,7 @@ impl<'a> NameMatcher<'a> {
     pub(super) fn new(
         query: &'a Query,
         visible: &'a VisibilityFilter,
-        hasher: &SecretHash,
+        hasher: &SecretHashBuilder,
     ) -> NameMatcher<'a> {
         let exact = |pattern: &Pattern| match pattern {
             Pattern::Exact(text) => Some(hash(hasher, text)),
@@ -98,7 +98,7 @@ impl Index {
     }
 
     /// Adds a config. Its ID must not be in the index.
-    pub(super) fn insert(&mut self, id: ConfigId, key: ConfigKey, hasher: &SecretHash) {
+    pub(super) fn insert(&mut self, id: ConfigId, key: ConfigKey, hasher: &SecretHashBuilder) {
         match self.groups.get_mut(key.group()) {
             Some(count) => *count += 1,
             None => drop(self.groups.insert(key.group().into(), 1)),
@@ -109,20 +109,20 @@ impl Index {
         };
         let (mut number, mut place) = self.locate_id(id);
         if self
-            .pieces
+            .chunks
             .get(number)
             .is_none_or(|piece| piece.len() == CHUNK_LEN_MAX)
         {
             (number, place) = self.reserve_slot(number, place);
         }
-        self.pieces[number].insert(place, IndexedConfigName { id, key, hashes });
+        self.chunks[number].insert(place, IndexedConfigName { id, key, hashes });
         self.len += 1;
     }
 
     /// Removes the config with this ID, if there is one.
     pub(super) fn remove(&mut self, id: ConfigId) {
         let (number, place) = self.locate_id(id);
-        let Some(piece) = self.pieces.get_mut(number) else {
+        let Some(piece) = self.chunks.get_mut(number) else {
             return;
         };
         if piece.get(place).is_none_or(|name| name.id != id) {
@@ -142,7 +142,7 @@ impl Index {
     /// The config at this zero-based position.
     pub(super) fn get_by_position(&self, position: usize) -> Option<&IndexedConfigName> {
         let mut rest = position;
-        for piece in &self.pieces {
+        for piece in &self.chunks {
             if rest < piece.len() {
                 return piece.get(rest);
             }
@@ -154,37 +154,37 @@ impl Index {
     /// The configs from this ID to the end of their chunk. Empty after the last config.
     pub(super) fn chunk_suffix(&self, id: ConfigId) -> &[IndexedConfigName] {
         let (number, place) = self.locate_id(id);
-        match self.pieces.get(number) {
+        match self.chunks.get(number) {
             Some(piece) if place < piece.len() => &piece[place..],
             // The ID is past the end of its chunk, so the result starts at the next chunk.
-            _ => self.pieces.get(number + 1).map_or(&[], |next| next),
+            _ => self.chunks.get(number + 1).map_or(&[], |next| next),
         }
     }
 
     /// Returns the chunk for an ID, and the position of the first entry in that chunk with an equal or higher
     /// ID.
     fn locate_id(&self, id: ConfigId) -> (usize, usize) {
-        let behind = self.pieces.partition_point(|piece| piece[0].id <= id);
+        let behind = self.chunks.partition_point(|piece| piece[0].id <= id);
         let number = behind.saturating_sub(1);
-        let piece = self.pieces.get(number);
+        let piece = self.chunks.get(number);
         let place = piece.map_or(0, |piece| piece.partition_point(|name| name.id < id));
         (number, place)
     }
 
     /// Adds or splits a chunk if the target is missing or full, and returns the insert position.
     fn reserve_slot(&mut self, number: usize, place: usize) -> (usize, usize) {
-        if self.pieces.is_empty() {
-            self.pieces.push(Vec::new());
+        if self.chunks.is_empty() {
+            self.chunks.push(Vec::new());
             return (0, 0);
         }
         if place == CHUNK_LEN_MAX {
             // Appending at the end is the most frequent case. The full chunk is not split, so that it stays full.
-            self.pieces.insert(number + 1, Vec::new());
+            self.chunks.insert(number + 1, Vec::new());
             return (number + 1, 0);
         }
         let half = CHUNK_LEN_MAX / 2;
-        let upper = self.pieces[number].split_off(half);
-        self.pieces.insert(number + 1, upper);
+        let upper = self.chunks[number].split_off(half);
+        self.chunks.insert(number + 1, upper);
         if place > half {
             (number + 1, place - half)
         } else {
@@ -194,20 +194,20 @@ impl Index {
 
     /// Called after a removal: merges the chunk with the next one if both are small, and releases memory.
     fn compact_chunk(&mut self, number: usize) {
-        let next_len = self.pieces.get(number + 1).map_or(CHUNK_LEN_MAX, Vec::len);
-        let piece = &mut self.pieces[number];
+        let next_len = self.chunks.get(number + 1).map_or(CHUNK_LEN_MAX, Vec::len);
+        let piece = &mut self.chunks[number];
         if piece.is_empty() {
-            self.pieces.remove(number);
+            self.chunks.remove(number);
         } else if piece.len() + next_len <= CHUNK_LEN_MAX / 2 {
-            let next = self.pieces.remove(number + 1);
-            self.pieces[number].extend(next);
+            let next = self.chunks.remove(number + 1);
+            self.chunks[number].extend(next);
         } else if piece.len() <= piece.capacity() / 4 {
             piece.shrink_to(piece.len() * 2);
         }
     }
 }
 
-fn hash(hasher: &SecretHash, text: &str) -> u32 {
+fn hash(hasher: &SecretHashBuilder, text: &str) -> u32 {
     hasher.hash_one(text) as u32
 }
 
@@ -244,7 +244,7 @@ mod tests {
                 random ^= random << 17;
                 random % below
             };
-            let hasher = SecretHash::default();
+            let hasher = SecretHashBuilder::default();
             let (mut index, mut model) = (Index::default(), BTreeMap::new());
             for step in 0..20_000u64 {
                 // The index first grows, then shrinks.
@@ -276,20 +276,20 @@ mod tests {
                 }
             }
             model.keys().for_each(|id| index.remove(ConfigId(*id)));
-            assert!(index.is_empty() && index.pieces.is_empty() && index.groups.is_empty());
+            assert!(index.is_empty() && index.chunks.is_empty() && index.groups.is_empty());
         }
     }
 
     #[test]
     fn sequential_inserts_fill_chunks() {
-        let (mut index, hasher) = (Index::default(), SecretHash::default());
+        let (mut index, hasher) = (Index::default(), SecretHashBuilder::default());
         for id in 0..10 * CHUNK_LEN_MAX as u64 {
             index.insert(ConfigId(id), key(id), &hasher);
         }
-        assert_eq!(index.pieces.len(), 10);
+        assert_eq!(index.chunks.len(), 10);
         for id in 0..9 * CHUNK_LEN_MAX as u64 {
             index.remove(ConfigId(id));
         }
-        assert_eq!(index.pieces.len(), 1);
+        assert_eq!(index.chunks.len(), 1);
     }
 }

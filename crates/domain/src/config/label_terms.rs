@@ -25,12 +25,12 @@ pub fn required_format_version(expression: &str) -> &'static str {
 /// # Errors
 /// The version is unknown, or the expression is malformed.
 pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
-    let is_right = match version {
+    let is_correct = match version {
         SINGLE_TERM_VERSION => parse_term(expression).is_some(),
         MULTI_TERM_VERSION => expression.split("||").all(is_valid_conjunction),
         _ => return Err(GrayError::RuleVersion),
     };
-    if is_right {
+    if is_correct {
         Ok(())
     } else {
         Err(GrayError::RuleFormat)

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use storage::SecretHash;
+use storage::SecretHashBuilder;
 
 use super::index::{Index, IndexedConfigName, NameMatcher};
 use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
@@ -34,8 +34,8 @@ const CONFIG_OVERHEAD_BYTES: usize = 700;
 /// tables are never older than the store.
 #[derive(Debug)]
 pub struct Store {
-    hasher: SecretHash,
-    shards: Vec<RwLock<HashSet<KeyedEntry, SecretHash>>>,
+    hasher: SecretHashBuilder,
+    shards: Vec<RwLock<HashSet<KeyedEntry, SecretHashBuilder>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
     /// Gray versions by config. A config can have gray versions without a stable version.
@@ -83,7 +83,7 @@ pub enum SelectedVersion {
 impl Default for Store {
     fn default() -> Store {
         Store {
-            hasher: SecretHash::default(),
+            hasher: SecretHashBuilder::default(),
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
             index: RwLock::default(),
             grays: RwLock::default(),
@@ -144,7 +144,7 @@ impl Store {
     }
 
     /// Approximate memory usage of all configs and gray versions, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
@@ -398,7 +398,7 @@ impl Store {
         self.bytes.fetch_sub(removed, Ordering::Relaxed);
     }
 
-    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, SecretHash>> {
+    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, SecretHashBuilder>> {
         let hash = self.hasher.hash_one(key) as usize;
         &self.shards[hash % SHARDS]
     }
@@ -426,7 +426,7 @@ mod tests {
         let before = VersionsBefore {
             formal: None,
             grays: &GrayVersions::default(),
-            keeps_all: true,
+            stores_all_attributes: true,
         };
         let numbers = ChangeIds {
             config: ConfigId(id),
@@ -456,7 +456,7 @@ mod tests {
             (None, 0),
         ] {
             store.publish(&key, entry);
-            assert_eq!(store.bytes(), bytes);
+            assert_eq!(store.memory_bytes(), bytes);
         }
     }
 

@@ -5,14 +5,14 @@ use crate::model::Md5;
 
 /// All versions of a config that clients could see at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Versions {
+pub struct ConfigVersionMd5s {
     /// MD5 of the stable version; `None` if there is none.
     pub formal: Option<Md5>,
     /// The gray versions.
     pub grays: GrayVersions,
 }
 
-impl Versions {
+impl ConfigVersionMd5s {
     /// MD5 of the version that this client sees; `None` if it sees none.
     pub fn md5_for_client(&self, client: &Client<'_>) -> Option<Md5> {
         let gray = self.grays.select(client).map(|gray| gray.md5);

@@ -16,10 +16,10 @@ pub struct OriginDigest {
     /// order.
     pub newest: Revision,
     /// Digest of the records.
-    pub sums: Box<[u64; BUCKET_COUNT]>,
+    pub checksums: Box<[u64; BUCKET_COUNT]>,
     /// Time since the sender last received a message from the origin while they are connected, in milliseconds. 0 from
     /// a node of an earlier version.
-    pub silent_ms: u64,
+    pub since_contact_ms: u64,
     /// `None` while the sender is connected to the origin. Otherwise the time for which no node has been connected to
     /// the origin, in milliseconds. The value is forwarded so that a node that receives the replicated records does not
     /// restart the grace period.
@@ -32,7 +32,7 @@ pub struct OriginDigest {
 pub struct IncompleteData {
     /// Remaining time in which clients are expected to re-register the previously known instances, in milliseconds. 0
     /// if the node had none.
-    pub awaits_ms: u64,
+    pub remaining_wait_ms: u64,
 }
 
 /// A message on the stream from a node to a peer.
@@ -44,43 +44,43 @@ pub enum Message {
         origin: Origin,
         /// The receiver's origin as last seen by the sender, and the revision up to which the sender has its
         /// records.
-        knows: Option<(Origin, Revision)>,
+        known_revision: Option<(Origin, Revision)>,
         /// Set if the sender's instance data is incomplete.
-        lacks: Option<IncompleteData>,
+        incomplete: Option<IncompleteData>,
     },
     /// Changes made by the sender. Peers that have acknowledged the same revision share one batch.
     Changes(Arc<Batch>),
     /// Acknowledges changes up to a revision. Also the response to a rejected batch.
-    Known {
+    Ack {
         /// The node run that owns the changes.
         origin: Origin,
         /// The sender has all changes of the origin up to this revision.
         known: Revision,
         /// If true, the receiver must resume from `known`: a batch was rejected, or fetched buckets have superseded the
         /// changes.
-        go_on: bool,
+        resume: bool,
     },
     /// Digests of all records that the sender has, its own first. Also serves as a heartbeat.
     Verify {
         /// One digest for each node run whose records the sender has.
-        heard: Vec<OriginDigest>,
+        digests: Vec<OriginDigest>,
         /// The sender's logical time.
         times: LogicalTimes,
         /// Set if the sender's instance data is incomplete.
-        lacks: Option<IncompleteData>,
+        incomplete: Option<IncompleteData>,
         /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
         /// differing buckets of the sender's own records, and acknowledge the revision that it has reached.
-        begin_again: bool,
+        resync: bool,
     },
     /// A heartbeat.
-    Alive {
+    Heartbeat {
         /// The sender's logical time.
         times: LogicalTimes,
     },
     /// Requests an immediate [`Message::Verify`]. Sent by a node that lost a peer while it was loading.
-    AskVerify,
+    RequestDigests,
     /// Requests the records of an origin in some buckets.
-    Ask {
+    RequestBuckets {
         /// The node run whose records are requested.
         origin: Origin,
         /// Indexes of the buckets.
@@ -88,7 +88,7 @@ pub enum Message {
         /// Requests the records after this key, which implies a single bucket. `None` starts at the first record.
         after: Option<RecordKey>,
     },
-    /// Response to [`Message::Ask`]: one page of a bucket. The next page must be requested separately.
+    /// Response to [`Message::RequestBuckets`]: one page of a bucket. The next page must be requested separately.
     Bucket(BucketPage),
     /// New stamps (logical timestamps) of the services whose visible content has changed on the sender.
     Stamps(Vec<(ServiceKey, Stamp)>),

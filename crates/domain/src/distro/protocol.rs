@@ -19,7 +19,7 @@ use stamps::PendingStamps;
 const BATCH_CHANGES_MAX: usize = 256;
 /// Maximum number of unacknowledged batches per peer.
 const BATCHES_IN_FLIGHT_MAX: usize = 4;
-/// Maximum number of records sent in response to [`Message::Ask`] in one call. The bucket that reaches the limit is
+/// Maximum number of records sent in response to [`Message::RequestBuckets`] in one call. The bucket that reaches the limit is
 /// still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
 /// Maximum number of pending bucket requests per peer. Above this limit, all requested buckets are sent
@@ -84,25 +84,25 @@ struct Peer {
     sent: Revision,
     in_flight: usize,
     /// True while the peer is fetching buckets. Afterwards it reports the revision to resume from.
-    waits: bool,
+    is_fetching: bool,
     /// The peer's latest revision at the time when it first sent its digest. This node is loading until it
     /// has received all changes up to it.
     load_to: Option<Revision>,
-    heard_ms: u64,
-    said_ms: u64,
+    last_received_ms: u64,
+    last_sent_ms: u64,
     /// Set if the peer's own instance data is incomplete.
-    lacks: Option<IncompleteData>,
+    incomplete: Option<IncompleteData>,
     /// Other origins whose records the peer has, and whether it is connected to them.
-    hears: BTreeMap<Origin, bool>,
+    origin_reachability: BTreeMap<Origin, bool>,
     pulls: BTreeMap<Origin, BucketFetch>,
     /// Pending bucket requests of the peer, each with the record to resume after.
-    asks: BTreeMap<(Origin, usize), Option<RecordKey>>,
+    bucket_requests: BTreeMap<(Origin, usize), Option<RecordKey>>,
 }
 
 impl Peer {
     /// True if there are unsent changes for the peer and it can accept them.
     fn can_send_changes(&self, registry: &Registry) -> bool {
-        let takes = self.origin.is_some() && !self.waits && self.in_flight < BATCHES_IN_FLIGHT_MAX;
+        let takes = self.origin.is_some() && !self.is_fetching && self.in_flight < BATCHES_IN_FLIGHT_MAX;
         takes && self.sent < registry.newest_revision()
     }
 }
@@ -110,7 +110,7 @@ impl Peer {
 /// State of the protocol on this node.
 #[derive(Debug)]
 pub struct Distro {
-    me: Origin,
+    local_origin: Origin,
     /// IDs of all members, including this node.
     members: BTreeSet<u64>,
     /// False until the member list has been set. The node may be about to join a cluster.
@@ -119,52 +119,52 @@ pub struct Distro {
     /// Origins that no node can reach, and since when.
     absent: BTreeMap<Origin, u64>,
     /// When any node last received a message from each other origin, in monotonic milliseconds.
-    heard_ms: BTreeMap<Origin, u64>,
+    last_contact_ms: BTreeMap<Origin, u64>,
     /// For each node, the newest run whose records were dropped locally. These records are not accepted again from
     /// other nodes, which may drop them slightly later.
-    given_up: BTreeMap<u64, u64>,
+    dropped_runs: BTreeMap<u64, u64>,
     /// The members among which services were distributed at the last check.
-    lived: BTreeSet<u64>,
+    last_live_members: BTreeSet<u64>,
     verified_ms: u64,
     stamps: PendingStamps,
     /// True if a peer was lost since the last [`Distro::poll`].
-    lost: bool,
+    peer_lost: bool,
     /// When this node started loading; `None` once it has finished.
     loading_since: Option<u64>,
     /// True once this node has finished loading from a peer with complete data.
-    fed: bool,
+    loaded_from_peer: bool,
     /// This node's changes are persisted up to this revision; `None` if they are not persisted.
-    kept: Option<Revision>,
+    persisted_revision: Option<Revision>,
     /// Deadline for clients to re-register the instances that this node had before it started, in monotonic
     /// milliseconds.
-    awaits_until_ms: u64,
+    client_wait_deadline_ms: u64,
     out: Vec<OutgoingMessage>,
 }
 
 impl Distro {
     /// Creates the state of a node without connections. If `members` is empty, the node keeps loading until the members
     /// are set.
-    pub fn new(me: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
+    pub fn new(local_origin: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
         assert!(
             now_ms >= CLOCK_START_MS,
             "now_ms must be at least CLOCK_START_MS, so that subtracting an age reported by a peer cannot underflow"
         );
         let mut distro = Distro {
-            me,
-            members: BTreeSet::from([me.node]),
+            local_origin,
+            members: BTreeSet::from([local_origin.node]),
             members_known: false,
             peers: BTreeMap::new(),
             absent: BTreeMap::new(),
-            heard_ms: BTreeMap::new(),
-            given_up: BTreeMap::new(),
-            lived: BTreeSet::from([me.node]),
+            last_contact_ms: BTreeMap::new(),
+            dropped_runs: BTreeMap::new(),
+            last_live_members: BTreeSet::from([local_origin.node]),
             verified_ms: now_ms,
             stamps: PendingStamps::new(now_ms),
-            lost: false,
+            peer_lost: false,
             loading_since: Some(now_ms),
-            fed: false,
-            kept: None,
-            awaits_until_ms: 0,
+            loaded_from_peer: false,
+            persisted_revision: None,
+            client_wait_deadline_ms: 0,
             out: Vec::new(),
         };
         let members: BTreeSet<u64> = members.into_iter().collect();
@@ -178,7 +178,7 @@ impl Distro {
     pub fn set_members(&mut self, members: impl IntoIterator<Item = u64>) {
         self.members_known = true;
         self.members = members.into_iter().collect();
-        self.members.insert(self.me.node);
+        self.members.insert(self.local_origin.node);
         self.peers.retain(|peer, _| self.members.contains(peer));
     }
 
@@ -190,18 +190,18 @@ impl Distro {
     /// Waits until `until_ms` for clients to re-register the instances that this node had before it started. Complete
     /// data from a peer ends the wait early.
     pub fn wait_for_clients(&mut self, until_ms: u64) {
-        self.awaits_until_ms = until_ms;
+        self.client_wait_deadline_ms = until_ms;
     }
 
     /// Sets the revision up to which this node's changes are persisted. Later removals are retained, as they are for a
     /// peer that has not acknowledged them.
     pub fn set_persisted_revision(&mut self, kept: Option<Revision>) {
-        self.kept = kept;
+        self.persisted_revision = kept;
     }
 
     /// True while clients are the only source of instance data and still need time to register again.
     pub fn is_waiting_for_clients(&self, now_ms: u64) -> bool {
-        !self.fed && now_ms < self.awaits_until_ms
+        !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms
     }
 
     /// True if this node is connected to the origin.
@@ -213,14 +213,14 @@ impl Distro {
     fn incomplete_data(&self, now_ms: u64) -> Option<IncompleteData> {
         let lacks = self.is_loading() || self.is_waiting_for_clients(now_ms);
         lacks.then(|| IncompleteData {
-            awaits_ms: self.awaits_until_ms.saturating_sub(now_ms),
+            remaining_wait_ms: self.client_wait_deadline_ms.saturating_sub(now_ms),
         })
     }
 
     /// Returns this node and all connected members. Services are distributed among these nodes.
     pub fn live_members(&self) -> impl Iterator<Item = u64> {
         let heard = self.peers.iter().filter(|(_, peer)| peer.origin.is_some());
-        heard.map(|(id, _)| *id).chain([self.me.node])
+        heard.map(|(id, _)| *id).chain([self.local_origin.node])
     }
 
     /// True if this node is connected to a majority of the members, counting itself.
@@ -250,7 +250,7 @@ impl Distro {
     /// Handles a newly opened stream to a peer. Returns false if the peer is not a known member. Messages on such a
     /// stream would be ignored, so the caller must close it and reconnect.
     pub fn on_connected(&mut self, now_ms: u64, registry: &Registry, peer: u64) -> bool {
-        if !self.members.contains(&peer) || peer == self.me.node {
+        if !self.members.contains(&peer) || peer == self.local_origin.node {
             return false;
         }
         let fresh = Peer {
@@ -258,14 +258,14 @@ impl Distro {
             confirmed: Revision::default(),
             sent: Revision::default(),
             in_flight: 0,
-            waits: false,
+            is_fetching: false,
             load_to: None,
-            heard_ms: now_ms,
-            said_ms: now_ms,
-            lacks: None,
-            hears: BTreeMap::new(),
+            last_received_ms: now_ms,
+            last_sent_ms: now_ms,
+            incomplete: None,
+            origin_reachability: BTreeMap::new(),
             pulls: BTreeMap::new(),
-            asks: BTreeMap::new(),
+            bucket_requests: BTreeMap::new(),
         };
         self.peers.insert(peer, fresh);
         let newest_boot = registry
@@ -277,9 +277,9 @@ impl Distro {
             now_ms,
             peer,
             Message::Hello {
-                origin: self.me,
-                knows: newest_boot,
-                lacks: self.incomplete_data(now_ms),
+                origin: self.local_origin,
+                known_revision: newest_boot,
+                incomplete: self.incomplete_data(now_ms),
             },
         );
         true
@@ -291,10 +291,10 @@ impl Distro {
     pub fn on_disconnected(&mut self, peer: u64) {
         if let Some(peer) = self.peers.remove(&peer) {
             if let Some(origin) = peer.origin {
-                let heard_ms = self.heard_ms.entry(origin).or_default();
-                *heard_ms = peer.heard_ms.max(*heard_ms);
+                let heard_ms = self.last_contact_ms.entry(origin).or_default();
+                *heard_ms = peer.last_received_ms.max(*heard_ms);
             }
-            self.lost = true;
+            self.peer_lost = true;
             self.stamps.requeue_recent();
         }
     }
@@ -304,12 +304,12 @@ impl Distro {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        peer.heard_ms = now_ms;
+        peer.last_received_ms = now_ms;
         match message {
-            Message::Hello { origin, knows, lacks } if origin.node == from => {
+            Message::Hello { origin, known_revision, incomplete } if origin.node == from => {
                 peer.origin = Some(origin);
-                peer.lacks = lacks;
-                let known = knows.filter(|(of, _)| *of == self.me).map(|(_, known)| known);
+                peer.incomplete = incomplete;
+                let known = known_revision.filter(|(of, _)| *of == self.local_origin).map(|(_, known)| known);
                 peer.confirmed = known.unwrap_or_default();
                 peer.sent = peer.confirmed;
                 peer.in_flight = 0;
@@ -319,41 +319,41 @@ impl Distro {
             Message::Changes(batch) if Some(batch.origin) == peer.origin => {
                 self.on_changes(now_ms, registry, from, batch);
             }
-            Message::Known { origin, known, go_on } if origin == self.me => {
+            Message::Ack { origin, known, resume } if origin == self.local_origin => {
                 peer.in_flight = peer.in_flight.saturating_sub(1);
                 peer.confirmed = peer.confirmed.max(known);
-                if go_on {
+                if resume {
                     peer.sent = known;
-                    peer.waits = false;
+                    peer.is_fetching = false;
                 }
                 self.discard_acknowledged_removals(registry);
             }
             Message::Verify {
-                heard,
+                digests,
                 times,
-                lacks,
-                begin_again,
+                incomplete,
+                resync,
             } => {
-                if peer.lacks.is_some() && lacks.is_none() {
+                if peer.incomplete.is_some() && incomplete.is_none() {
                     // The peer now has complete data, so this node must load up to the peer's current
                     // revision.
                     peer.load_to = None;
                 }
-                peer.lacks = lacks;
-                registry.observe_times(now_ms, times);
-                self.on_verify(now_ms, registry, from, heard, begin_again);
+                peer.incomplete = incomplete;
+                registry.advance_clocks(now_ms, times);
+                self.on_verify(now_ms, registry, from, digests, resync);
             }
-            Message::AskVerify => self.send_digests(now_ms, registry, from, false),
-            Message::Alive { times } => registry.observe_times(now_ms, times),
-            Message::Ask {
+            Message::RequestDigests => self.send_digests(now_ms, registry, from, false),
+            Message::Heartbeat { times } => registry.advance_clocks(now_ms, times),
+            Message::RequestBuckets {
                 origin,
                 buckets,
                 after,
             } => {
                 let asked = buckets.into_iter().filter(|bucket| *bucket < BUCKET_COUNT);
-                peer.asks
+                peer.bucket_requests
                     .extend(asked.map(|bucket| ((origin, bucket), after.clone())));
-                if peer.asks.len() > PENDING_BUCKET_REQUESTS_MAX {
+                if peer.bucket_requests.len() > PENDING_BUCKET_REQUESTS_MAX {
                     self.send_buckets(now_ms, registry, from, usize::MAX);
                 }
             }
@@ -365,14 +365,14 @@ impl Distro {
             }
             // The message is ignored: its origin does not match the sender, or it refers to a different run
             // of this node.
-            Message::Hello { .. } | Message::Changes(_) | Message::Known { .. } => {}
+            Message::Hello { .. } | Message::Changes(_) | Message::Ack { .. } => {}
         }
     }
 
     /// Sends the messages that are due because of a timer or a registry change. Must be called at least every 100 ms.
     /// Returns the peers that have timed out; the caller must close their streams.
     pub fn poll(&mut self, now_ms: u64, registry: &mut Registry) -> Vec<u64> {
-        let silent = |peer: &Peer| now_ms >= peer.heard_ms + PEER_TIMEOUT_MS;
+        let silent = |peer: &Peer| now_ms >= peer.last_received_ms + PEER_TIMEOUT_MS;
         let dead: Vec<u64> = self
             .peers
             .iter()
@@ -393,18 +393,18 @@ impl Distro {
                 self.send_digests(now_ms, registry, *peer, false);
             }
         }
-        let (mut room, mut made) = (RECORDS_PER_POLL, Vec::new());
+        let (mut room, mut created) = (RECORDS_PER_POLL, Vec::new());
         for peer in peers {
-            self.send_changes(now_ms, registry, peer, &mut made);
+            self.send_changes(now_ms, registry, peer, &mut created);
             self.request_buckets(now_ms, registry, peer);
             room = self.send_buckets(now_ms, registry, peer, room);
             if self
                 .peers
                 .get(&peer)
-                .is_some_and(|peer| now_ms >= peer.said_ms + HEARTBEAT_INTERVAL_MS)
+                .is_some_and(|peer| now_ms >= peer.last_sent_ms + HEARTBEAT_INTERVAL_MS)
             {
                 let times = registry.logical_times(now_ms);
-                self.enqueue(now_ms, peer, Message::Alive { times });
+                self.enqueue(now_ms, peer, Message::Heartbeat { times });
             }
         }
         self.check_live_members(now_ms, registry);
@@ -416,14 +416,14 @@ impl Distro {
 
     fn enqueue(&mut self, now_ms: u64, to: u64, message: Message) {
         if let Some(peer) = self.peers.get_mut(&to) {
-            peer.said_ms = now_ms;
+            peer.last_sent_ms = now_ms;
             self.out.push(OutgoingMessage { to, message });
         }
     }
 
     /// True if [`Distro::poll`] should be called immediately.
     pub fn needs_poll(&self, registry: &Registry) -> bool {
-        let to_say = |peer: &Peer| !peer.asks.is_empty() || peer.can_send_changes(registry);
+        let to_say = |peer: &Peer| !peer.bucket_requests.is_empty() || peer.can_send_changes(registry);
         self.is_loading() || self.peers.values().any(to_say)
     }
 
@@ -431,7 +431,7 @@ impl Distro {
     fn send_buckets(&mut self, now_ms: u64, registry: &Registry, to: u64, mut room: usize) -> usize {
         while room > 0
             && let Some(peer) = self.peers.get_mut(&to)
-            && let Some(((origin, bucket), after)) = peer.asks.pop_first()
+            && let Some(((origin, bucket), after)) = peer.bucket_requests.pop_first()
         {
             let bucket = registry.bucket_page(origin, bucket, after.as_ref());
             room = room.saturating_sub(bucket.deltas.len().max(1));
@@ -440,9 +440,9 @@ impl Distro {
         room
     }
 
-    /// Sends a peer the changes that it is missing. `made` caches the batches built in this call of [`Distro::poll`]:
+    /// Sends a peer the changes that it is missing. `created` caches the batches built in this call of [`Distro::poll`]:
     /// peers that need the same changes share one batch.
-    fn send_changes(&mut self, now_ms: u64, registry: &Registry, to: u64, made: &mut Vec<Arc<Batch>>) {
+    fn send_changes(&mut self, now_ms: u64, registry: &Registry, to: u64, created: &mut Vec<Arc<Batch>>) {
         loop {
             let Some(peer) = self.peers.get_mut(&to) else {
                 return;
@@ -450,15 +450,15 @@ impl Distro {
             if !peer.can_send_changes(registry) {
                 return;
             }
-            let batch = match made.iter().find(|batch| batch.from == peer.sent) {
+            let batch = match created.iter().find(|batch| batch.from == peer.sent) {
                 Some(batch) => Arc::clone(batch),
                 None => {
                     let Some(batch) = registry.change_batch(peer.sent, BATCH_CHANGES_MAX) else {
-                        peer.waits = true;
+                        peer.is_fetching = true;
                         return self.send_digests(now_ms, registry, to, true);
                     };
                     let batch = Arc::new(batch);
-                    made.push(Arc::clone(&batch));
+                    created.push(Arc::clone(&batch));
                     batch
                 }
             };
@@ -471,12 +471,12 @@ impl Distro {
     fn on_changes(&mut self, now_ms: u64, registry: &mut Registry, from: u64, batch: Arc<Batch>) {
         let origin = batch.origin;
         // A received batch has no other owner, so this does not copy it.
-        let (known, go_on) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
+        let (known, resume) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
             Ok(known) => (known, false),
             Err(BatchRejected::Gap { floor }) => (floor, true),
             Err(BatchRejected::Own) => return,
         };
-        self.enqueue(now_ms, from, Message::Known { origin, known, go_on });
+        self.enqueue(now_ms, from, Message::Ack { origin, known, resume });
     }
 
     /// Lets the registry discard removals and tombstones that are persisted and acknowledged by every member.
@@ -484,52 +484,52 @@ impl Distro {
         if !self.members_known {
             return;
         }
-        let mut confirmed = self.kept.unwrap_or(registry.newest_revision());
-        for member in self.members.iter().filter(|member| **member != self.me.node) {
+        let mut confirmed = self.persisted_revision.unwrap_or(registry.newest_revision());
+        for member in self.members.iter().filter(|member| **member != self.local_origin.node) {
             let peer = self.peers.get(member);
             confirmed = confirmed.min(peer.map(|peer| peer.confirmed).unwrap_or_default());
         }
         registry.set_acknowledged_revision(confirmed);
     }
 
-    fn send_digests(&mut self, now_ms: u64, registry: &Registry, to: u64, begin_again: bool) {
-        let sums = |digest: &Digest| Box::new(*digest.sums());
+    fn send_digests(&mut self, now_ms: u64, registry: &Registry, to: u64, resync: bool) {
+        let sums = |digest: &Digest| Box::new(*digest.bucket_checksums());
         let own = OriginDigest {
-            origin: self.me,
+            origin: self.local_origin,
             known: registry.newest_revision(),
             newest: registry.newest_revision(),
-            sums: sums(registry.own_digest()),
-            silent_ms: 0,
+            checksums: sums(registry.own_digest()),
+            since_contact_ms: 0,
             absent_ms: None,
         };
         let peers = self.peers.values();
         let living: BTreeMap<Origin, u64> = peers
-            .filter_map(|peer| Some((peer.origin?, peer.heard_ms)))
+            .filter_map(|peer| Some((peer.origin?, peer.last_received_ms)))
             .collect();
         let ago = |since: Option<&u64>| since.map_or(0, |since| now_ms.saturating_sub(*since));
         let copies = registry.origins().filter_map(|(origin, known, _)| {
             let heard_ms = living.get(&origin);
-            let last_ms = || self.absent.get(&origin).max(self.heard_ms.get(&origin));
+            let last_ms = || self.absent.get(&origin).max(self.last_contact_ms.get(&origin));
             Some(OriginDigest {
                 origin,
                 known,
                 newest: registry.newest_origin_revision(origin),
-                sums: sums(registry.origin_digest(origin)?),
-                silent_ms: ago(heard_ms),
+                checksums: sums(registry.origin_digest(origin)?),
+                since_contact_ms: ago(heard_ms),
                 absent_ms: heard_ms.is_none().then(|| ago(last_ms())),
             })
         });
-        let heard = std::iter::once(own).chain(copies).collect();
+        let digests = std::iter::once(own).chain(copies).collect();
         let times = registry.logical_times(now_ms);
-        let lacks = self.incomplete_data(now_ms);
+        let incomplete = self.incomplete_data(now_ms);
         self.enqueue(
             now_ms,
             to,
             Message::Verify {
-                heard,
+                digests,
                 times,
-                lacks,
-                begin_again,
+                incomplete,
+                resync,
             },
         );
     }
@@ -538,8 +538,8 @@ impl Distro {
     /// node, and clients need time to reach it.
     fn check_live_members(&mut self, now_ms: u64, registry: &mut Registry) {
         let living: BTreeSet<u64> = self.live_members().collect();
-        if living != self.lived {
-            self.lived = living;
+        if living != self.last_live_members {
+            self.last_live_members = living;
             if !is_bug_enabled(Bug::NoFreshDeadline) {
                 registry.renew_deadlines(now_ms);
             }
@@ -556,19 +556,19 @@ impl Distro {
         let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
         self.absent
             .retain(|origin, _| origins.contains(origin) || fetched(origin));
-        self.heard_ms
+        self.last_contact_ms
             .retain(|origin, _| origins.contains(origin) || fetched(origin));
         for origin in origins {
             let heard = self
                 .peers
                 .values()
-                .any(|peer| peer.origin == Some(origin) || peer.hears.get(&origin) == Some(&true));
+                .any(|peer| peer.origin == Some(origin) || peer.origin_reachability.get(&origin) == Some(&true));
             if heard {
                 self.absent.remove(&origin);
                 registry.on_node_recovered(now_ms, origin);
                 continue;
             }
-            let heard_ms = self.heard_ms.get(&origin).copied();
+            let heard_ms = self.last_contact_ms.get(&origin).copied();
             let since = *self.absent.entry(origin).or_insert(heard_ms.unwrap_or(now_ms));
             let since = since.max(heard_ms.unwrap_or_default());
             if now_ms >= since + ADOPT_AFTER_MS && may_drop {
@@ -580,13 +580,13 @@ impl Distro {
                 GRACE_PERIOD_MS
             };
             if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(Bug::GraceNeverEnds) {
-                self.given_up.insert(origin.node, origin.boot);
+                self.dropped_runs.insert(origin.node, origin.boot);
                 match registry.drop_origin(now_ms, origin) {
                     DropProgress::All => drop(self.absent.remove(&origin)),
                     // The next poll drops more records.
                     DropProgress::More => {}
                     // The remaining records are checked again after [`VERIFY_INTERVAL_MS`].
-                    DropProgress::Covering => {
+                    DropProgress::TombstonesRemain => {
                         let again = (now_ms + VERIFY_INTERVAL_MS).saturating_sub(GRACE_PERIOD_MS);
                         self.absent.insert(origin, again);
                     }
@@ -598,7 +598,7 @@ impl Distro {
     /// Requests the digests of all peers again if a peer was lost while this node was loading from it. While that peer
     /// was connected, the other peers did not offer their replicas of its records.
     fn request_digests_again(&mut self, now_ms: u64) {
-        if !std::mem::take(&mut self.lost) || !self.is_loading() {
+        if !std::mem::take(&mut self.peer_lost) || !self.is_loading() {
             return;
         }
         let peers: Vec<u64> = self.peers.keys().copied().collect();
@@ -606,7 +606,7 @@ impl Distro {
             if let Some(peer) = self.peers.get_mut(&id) {
                 peer.load_to = None;
             }
-            self.enqueue(now_ms, id, Message::AskVerify);
+            self.enqueue(now_ms, id, Message::RequestDigests);
         }
     }
 
@@ -619,16 +619,16 @@ impl Distro {
     /// wait its data counts as complete.
     fn check_loading(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
-            (Some(origin), Some(to)) => registry.complete_revision(origin) >= to && peer.pulls.is_empty(),
+            (Some(origin), Some(to)) => registry.contiguous_revision(origin) >= to && peer.pulls.is_empty(),
             _ => false,
         };
         let Some(since) = self.loading_since else {
-            if !self.fed && now_ms < self.awaits_until_ms {
-                let knows = |peer: &&Peer| peer.lacks.is_none() && peer.load_to.is_some();
-                self.fed = self.peers.values().filter(knows).any(has_sent_all);
+            if !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms {
+                let knows = |peer: &&Peer| peer.incomplete.is_none() && peer.load_to.is_some();
+                self.loaded_from_peer = self.peers.values().filter(knows).any(has_sent_all);
                 // A peer that has started sending its data is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
-                    self.awaits_until_ms = self.awaits_until_ms.max(now_ms + LOAD_EXTENSION_MS);
+                    self.client_wait_deadline_ms = self.client_wait_deadline_ms.max(now_ms + LOAD_EXTENSION_MS);
                 }
             }
             return;
@@ -636,17 +636,17 @@ impl Distro {
         if is_bug_enabled(Bug::NoLoad) {
             self.loading_since = None;
         }
-        let heard_out = |peer: &Peer| peer.lacks.is_some() || has_sent_all(peer);
+        let heard_out = |peer: &Peer| peer.incomplete.is_some() || has_sent_all(peer);
         let all = self.members_known && self.peers.len() + 1 == self.members.len();
         let late = self.members_known && now_ms >= since + LOAD_TIMEOUT_MS;
         if (all || late) && self.peers.values().all(heard_out) {
             self.loading_since = None;
-            self.fed = self.peers.values().any(|peer| peer.lacks.is_none());
-            if self.awaits_until_ms == 0 && !is_bug_enabled(Bug::NoCommonWait) {
-                let awaited = self.peers.values().filter_map(|peer| peer.lacks);
-                let longest_ms = awaited.map(|lacks| lacks.awaits_ms).max().unwrap_or_default();
+            self.loaded_from_peer = self.peers.values().any(|peer| peer.incomplete.is_none());
+            if self.client_wait_deadline_ms == 0 && !is_bug_enabled(Bug::NoCommonWait) {
+                let awaited = self.peers.values().filter_map(|peer| peer.incomplete);
+                let longest_ms = awaited.map(|lacks| lacks.remaining_wait_ms).max().unwrap_or_default();
                 let alone_until_ms = if all { 0 } else { since + CLIENT_REDO_WAIT_MS };
-                self.awaits_until_ms = alone_until_ms.max(now_ms + longest_ms);
+                self.client_wait_deadline_ms = alone_until_ms.max(now_ms + longest_ms);
             }
         }
     }

@@ -51,9 +51,9 @@ impl std::fmt::Display for RegistryId {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncBaseEntry {
     /// The config, instance or namespace.
-    pub about: SyncKey,
+    pub key: SyncKey,
     /// The local and remote MD5s at the last sync.
-    pub agreed: BaseMd5s,
+    pub md5s: BaseMd5s,
     /// The remote registry.
     pub registry: RegistryId,
 }
@@ -65,8 +65,8 @@ impl BaseMd5s {
     /// Creates a sync base with the same MD5 on both sides.
     pub const fn with_same_md5(md5: Md5) -> BaseMd5s {
         BaseMd5s {
-            theirs: md5,
-            ours: md5,
+            remote: md5,
+            local: md5,
         }
     }
 }
@@ -85,8 +85,8 @@ pub fn matching_registries(
     let mut majorities = BTreeMap::<RegistryId, i64>::new();
     for entry in base {
         let majority = majorities.entry(entry.registry).or_default();
-        if let SyncKey::Config(key) = &entry.about {
-            *majority += if md5_there(key) == Some(entry.agreed.theirs) {
+        if let SyncKey::Config(key) = &entry.key {
+            *majority += if md5_there(key) == Some(entry.md5s.remote) {
                 1
             } else {
                 -1
@@ -120,8 +120,8 @@ mod tests {
         );
         let md5 = Md5::of(b"content");
         let base = ["a", "b", "c"].map(|data_id| SyncBaseEntry {
-            about: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
-            agreed: BaseMd5s::with_same_md5(md5),
+            key: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
+            md5s: BaseMd5s::with_same_md5(md5),
             registry: database,
         });
         let matching = |address, present: &[&str]| {

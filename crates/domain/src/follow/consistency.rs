@@ -29,7 +29,7 @@ pub fn describe_difference(
         }
     }
     let mut reasons = both.into_iter().filter_map(|(endpoint, [there, here])| {
-        let why = match (there.first(), here.first()) {
+        let reason = match (there.first(), here.first()) {
             (Some(_), None) => "is served only by the remote registry".to_owned(),
             (None, _) => "is served only by the local cluster".to_owned(),
             _ if may_differ(endpoint) => return None,
@@ -45,12 +45,12 @@ pub fn describe_difference(
             }
             _ => return None,
         };
-        Some((endpoint, why))
+        Some((endpoint, reason))
     });
-    let (endpoint, why) = reasons.next()?;
+    let (endpoint, reason) = reasons.next()?;
     Some(match reasons.count() {
-        0 => format!("{endpoint} {why}"),
-        more => format!("{endpoint} {why} (and {more} more with differences)"),
+        0 => format!("{endpoint} {reason}"),
+        more => format!("{endpoint} {reason} (and {more} more with differences)"),
     })
 }
 
@@ -68,8 +68,8 @@ impl<K: Ord> DifferenceTracker<K> {
     /// Records the result of a check.
     pub fn record_check(&mut self, about: K, found: Option<String>) {
         let times = self.0.remove(&about).map_or(0, |(times, _)| times);
-        if let Some(why) = found.filter(|_| self.0.len() < TRACKED_DIFFERENCES_MAX) {
-            self.0.insert(about, (times.saturating_add(1), why));
+        if let Some(reason) = found.filter(|_| self.0.len() < TRACKED_DIFFERENCES_MAX) {
+            self.0.insert(about, (times.saturating_add(1), reason));
         }
     }
 
@@ -84,7 +84,7 @@ impl<K: Ord> DifferenceTracker<K> {
             .0
             .iter()
             .filter(|(_, (times, _))| *times >= CONSECUTIVE_CHECKS_MIN);
-        lasting.map(|(about, (_, why))| (about, why.as_str()))
+        lasting.map(|(about, (_, reason))| (about, reason.as_str()))
     }
 }
 

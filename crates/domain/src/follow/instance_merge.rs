@@ -68,7 +68,7 @@ pub(super) enum WriteAttempt {
     /// The value has not been written before.
     First,
     /// A retry, because the earlier write has not appeared in the remote instance list.
-    Again,
+    Retry,
 }
 
 /// Merge state of an instance that exists on both sides.
@@ -185,7 +185,7 @@ impl InstanceMerge {
                 {
                     return None;
                 }
-                WriteAttempt::Again
+                WriteAttempt::Retry
             }
             _ => {
                 self.sent.retain(|sent| sent != wanted);
@@ -195,7 +195,7 @@ impl InstanceMerge {
                 WriteAttempt::First
             }
         };
-        (self.sent_ms, self.is_repeated) = (now_ms, attempt == WriteAttempt::Again);
+        (self.sent_ms, self.is_repeated) = (now_ms, attempt == WriteAttempt::Retry);
         Some(attempt)
     }
 
@@ -298,7 +298,7 @@ mod tests {
         let attempts =
             [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| run_comparison(&mut link, now_ms, &off, &on));
         assert!(attempts.iter().all(|(merged, _)| *merged == off));
-        let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Again));
+        let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Retry));
         assert_eq!(
             attempts.map(|(_, attempt)| attempt),
             [first, None, again, None, again]

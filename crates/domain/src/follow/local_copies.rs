@@ -31,10 +31,10 @@ impl LocalCopies {
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
         sorted: &ClassifiedInstances<'_>,
-        made: &RemoteCopies,
+        created: &RemoteCopies,
         plan: &mut SyncPlan,
     ) {
-        let here = sides.here;
+        let here = sides.local;
         let ours: HashSet<Address<'_>> = here.clients.keys().map(address).collect();
         let is_elsewhere =
             |endpoint: &Endpoint| ours.contains(&address(endpoint)) && !here.clients.contains_key(endpoint);
@@ -49,7 +49,7 @@ impl LocalCopies {
             let link = edited.remove(endpoint);
             if !sides.rules.is_read_only && (link.is_some() || here.overrides.contains_key(endpoint)) {
                 let mut link = link.unwrap_or_default();
-                let may_end = made.edit_may_expire(sides.now_ms, endpoint);
+                let may_end = created.edit_may_expire(sides.now_ms, endpoint);
                 propagate_edits(sides, endpoint, listed, &mut link, may_end, plan);
                 if !link.unconfirmed_writes().is_empty() || link.is_edited {
                     self.edited.insert(endpoint.clone(), link);
@@ -66,7 +66,7 @@ impl LocalCopies {
             let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_offline();
             let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
             // Operator changes are applied before the local copies of remote instances are removed.
-            if can_hold && !made.is_listed(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
+            if can_hold && !created.is_listed(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {
                 plan.copies.push((endpoint.clone(), None));
@@ -81,7 +81,7 @@ impl LocalCopies {
         } else {
             RemovalEffect::LeavesOthers
         };
-        plan.gone
+        plan.stale_copies
             .extend(gone.into_iter().map(|endpoint| (endpoint, effect)));
     }
 
@@ -108,20 +108,20 @@ fn propagate_edits(
     let there = &listed.instance;
     let has_ended = link.is_edited && !may_end;
     let stored = sides
-        .here
+        .local
         .copies
         .get(endpoint)
         .filter(|_| !(may_end && there.enabled));
     let base = stored.map_or(there, |copy| &copy.instance);
     link.base = Some(Arc::clone(base));
     let wanted = Registered {
-        instance: link.merge(&sides.here.with_overrides(endpoint, base), there),
+        instance: link.merge(&sides.local.with_overrides(endpoint, base), there),
         healthy: listed.healthy,
     };
     link.is_edited = may_end;
     plan.add_local_patches(
         endpoint,
-        &sides.here.with_overrides(endpoint, there),
+        &sides.local.with_overrides(endpoint, there),
         &wanted.instance,
     );
     if link

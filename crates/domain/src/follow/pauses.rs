@@ -7,10 +7,10 @@ use std::time::Duration;
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// Returns the pause after a comparison. Listing takes longer with more data, so the pause is `times` the time taken to
-/// list both sides, capped at `most`. Copying time counts towards the pause: after a long copy, the next comparison
+/// list both sides, capped at `max`. Copying time counts towards the pause: after a long copy, the next comparison
 /// starts immediately.
-pub fn pause_after_comparison(listing: Duration, copying: Duration, times: u32, most: Duration) -> Duration {
-    let pause = (listing * times).min(most);
+pub fn pause_after_comparison(listing: Duration, copying: Duration, times: u32, max: Duration) -> Duration {
+    let pause = (listing * times).min(max);
     pause.saturating_sub(copying).max(PAUSE_MIN)
 }
 

@@ -18,9 +18,9 @@ const STALE_LISTING_MS: u64 = 5_000;
 
 #[derive(Clone, Debug, Default)]
 struct PersistentInstanceSync {
-    link: InstanceMerge,
+    merge_state: InstanceMerge,
     /// The sync record in the replicated state. It is stored only after both sides were *observed* to be equal.
-    note: Option<SyncRecord>,
+    record: Option<SyncRecord>,
     /// The health status that the remote registry last listed.
     healthy: Option<bool>,
     /// Time of the remote deregistration, in milliseconds.
@@ -35,7 +35,7 @@ pub(super) struct PersistentSyncStates(BTreeMap<Endpoint, PersistentInstanceSync
 
 impl PersistentSyncStates {
     pub(super) fn compare(&mut self, sides: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
-        let (theirs, ours) = (&sides.there.persistent, &sides.here.persistent);
+        let (theirs, ours) = (&sides.remote.persistent, &sides.local.persistent);
         let all = theirs.keys().chain(ours.keys()).chain(self.0.keys());
         for endpoint in all.cloned().collect::<BTreeSet<_>>() {
             let pair = self.0.entry(endpoint.clone()).or_default();
@@ -46,10 +46,10 @@ impl PersistentSyncStates {
                 (Some(there), Some(here)) => pair.merge(sides, &endpoint, there, here, plan),
                 (Some(there), None) => pair.sync_remote_only(sides, &endpoint, there, plan),
                 (None, Some(here)) => pair.sync_local_only(sides, &endpoint, here, plan),
-                (None, None) if pair.note.is_some() => {
-                    plan.notes.push((WriteTarget::Persistent, endpoint.clone(), None))
+                (None, None) if pair.record.is_some() => {
+                    plan.records.push((WriteTarget::Persistent, endpoint.clone(), None))
                 }
-                (None, None) if pair.link.awaits_confirmation(sides.now_ms) => {}
+                (None, None) if pair.merge_state.awaits_confirmation(sides.now_ms) => {}
                 (None, None) => drop(self.0.remove(&endpoint)),
             }
             if self.0.get(&endpoint).is_some_and(|pair| pair.has_conflict) {
@@ -62,7 +62,7 @@ impl PersistentSyncStates {
         match note {
             Some(_) => {
                 let pair = self.0.entry(endpoint.clone()).or_default();
-                (pair.note, pair.has_conflict) = (note, false);
+                (pair.record, pair.has_conflict) = (note, false);
             }
             None => drop(self.0.remove(endpoint)),
         }
@@ -70,7 +70,7 @@ impl PersistentSyncStates {
 
     pub(super) fn record_write_sent(&mut self, now_ms: u64, endpoint: &Endpoint) {
         if let Some(pair) = self.0.get_mut(endpoint) {
-            pair.link.record_write_sent(now_ms);
+            pair.merge_state.record_write_sent(now_ms);
         }
     }
 
@@ -81,16 +81,16 @@ impl PersistentSyncStates {
     pub(super) fn has_pending_work(&self) -> bool {
         let mut pairs = self.0.values();
         pairs.any(|pair| {
-            pair.note.is_none()
+            pair.record.is_none()
                 || pair.has_conflict
                 || pair.deregistered_ms.is_some()
-                || !pair.link.unconfirmed_writes().is_empty()
+                || !pair.merge_state.unconfirmed_writes().is_empty()
         })
     }
 
     pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
         let mut pairs = self.0.values();
-        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.link.awaits_confirmation(now_ms))
+        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.merge_state.awaits_confirmation(now_ms))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -106,11 +106,11 @@ impl PersistentInstanceSync {
         there: Option<&Registered>,
         here: Option<&Registered>,
     ) -> SyncStep {
-        let known = self.note.and_then(SyncRecord::base_md5s);
+        let known = self.record.and_then(SyncRecord::base_md5s);
         let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
         match sides.rules.is_read_only {
             true => compare_read_only(theirs, ours, known),
-            false => compare(theirs, ours, known, sides.rules.decides),
+            false => compare(theirs, ours, known, sides.rules.conflict_winner),
         }
     }
 
@@ -124,9 +124,9 @@ impl PersistentInstanceSync {
         let (theirs, ours, known) = (
             there.map(md5),
             here.map(md5),
-            self.note.and_then(SyncRecord::base_md5s),
+            self.record.and_then(SyncRecord::base_md5s),
         );
-        let step = compare(theirs, ours, known, sides.rules.decides);
+        let step = compare(theirs, ours, known, sides.rules.conflict_winner);
         self.has_conflict |= !sides.rules.is_read_only && is_conflict(step, theirs, ours, known);
     }
 
@@ -137,14 +137,14 @@ impl PersistentInstanceSync {
         there: &Registered,
         plan: &mut SyncPlan,
     ) {
-        let is_ours = self.link.unconfirmed_writes().contains(&there.instance);
-        if is_ours || self.next_sync_step(sides, Some(there), None) == SyncStep::RemoveFrom(Side::Theirs) {
+        let is_ours = self.merge_state.unconfirmed_writes().contains(&there.instance);
+        if is_ours || self.next_sync_step(sides, Some(there), None) == SyncStep::RemoveFrom(Side::Remote) {
             plan.removed
-                .push((Side::Theirs, endpoint.clone(), RemovalEffect::LeavesOthers));
+                .push((Side::Remote, endpoint.clone(), RemovalEffect::LeavesOthers));
             return;
         }
         self.detect_conflict(sides, Some(&there.instance), None);
-        self.link = InstanceMerge::new(&there.instance, Vec::new(), false);
+        self.merge_state = InstanceMerge::new(&there.instance, Vec::new(), false);
         self.register_locally(sides, endpoint, there.clone(), plan);
     }
 
@@ -156,23 +156,23 @@ impl PersistentInstanceSync {
         plan: &mut SyncPlan,
     ) {
         let shown = Registered {
-            instance: sides.here.with_overrides(endpoint, &here.instance),
+            instance: sides.local.with_overrides(endpoint, &here.instance),
             healthy: here.healthy,
         };
-        let is_new = self.deregistered_ms.take().is_some() || !self.link.unconfirmed_writes().is_empty();
+        let is_new = self.deregistered_ms.take().is_some() || !self.merge_state.unconfirmed_writes().is_empty();
         match self.next_sync_step(sides, None, Some(&shown)) {
-            SyncStep::OnlyHere => plan.refusal = Some(LOCAL_ONLY_REASON),
+            SyncStep::LocalOnly => plan.skip_reason = Some(LOCAL_ONLY_REASON),
             SyncStep::RemoveFrom(_) if !is_new => {
                 plan.removed
-                    .push((Side::Ours, endpoint.clone(), RemovalEffect::LeavesOthers));
+                    .push((Side::Local, endpoint.clone(), RemovalEffect::LeavesOthers));
             }
             _ => {
                 if !is_new {
                     self.detect_conflict(sides, None, Some(&shown.instance));
                 }
-                self.link.base.get_or_insert_with(|| Arc::clone(&here.instance));
+                self.merge_state.base.get_or_insert_with(|| Arc::clone(&here.instance));
                 if self
-                    .link
+                    .merge_state
                     .plan_remote_write(sides.now_ms, &shown.instance, None)
                     .is_some()
                 {
@@ -196,20 +196,20 @@ impl PersistentInstanceSync {
         plan: &mut SyncPlan,
     ) {
         let rules = sides.rules;
-        let shown = sides.here.with_overrides(endpoint, &here.instance);
-        if self.link.base.is_none() {
+        let shown = sides.local.with_overrides(endpoint, &here.instance);
+        if self.merge_state.base.is_none() {
             self.detect_conflict(sides, Some(&there.instance), Some(&shown));
         }
-        self.link.base = Some(match (self.link.base.take(), self.note, rules.decides) {
+        self.merge_state.base = Some(match (self.merge_state.base.take(), self.record, rules.conflict_winner) {
             _ if rules.is_read_only => Arc::clone(&shown),
             (Some(base), ..) => base,
             (None, Some(note), _) => merge_base_from_record(note, &shown, &there.instance),
             // An override that an operator set locally since the import counts as a local change.
-            (None, None, Side::Theirs) => Arc::clone(&here.instance),
-            (None, None, Side::Ours) => Arc::clone(&there.instance),
+            (None, None, Side::Remote) => Arc::clone(&here.instance),
+            (None, None, Side::Local) => Arc::clone(&there.instance),
         });
-        self.has_conflict |= self.link.is_conflict(&shown, &there.instance);
-        let instance = self.link.merge(&shown, &there.instance);
+        self.has_conflict |= self.merge_state.is_conflict(&shown, &there.instance);
+        let instance = self.merge_state.merge(&shown, &there.instance);
         let is_news = self.healthy.replace(there.healthy) != Some(there.healthy) || rules.is_read_only;
         let healthy = match rules.copies_health && is_news {
             true => there.healthy,
@@ -225,14 +225,14 @@ impl PersistentInstanceSync {
         }
         let agreed = BaseMd5s::with_same_md5(md5(&shown));
         if shown == there.instance
-            && (self.has_conflict || self.note.and_then(SyncRecord::base_md5s) != Some(agreed))
+            && (self.has_conflict || self.record.and_then(SyncRecord::base_md5s) != Some(agreed))
         {
-            let note = SyncRecord::for_current_task(agreed, self.has_conflict.then_some(agreed.ours));
-            plan.notes
+            let note = SyncRecord::for_current_task(agreed, self.has_conflict.then_some(agreed.local));
+            plan.records
                 .push((WriteTarget::Persistent, endpoint.clone(), Some(note)));
         }
         let Some(attempt) = self
-            .link
+            .merge_state
             .plan_remote_write(sides.now_ms, &instance, Some(&there.instance))
         else {
             return;
@@ -245,8 +245,8 @@ impl PersistentInstanceSync {
             endpoint,
             &wanted,
         );
-        let is_edited = self.link.is_edited || sides.here.overrides.contains_key(endpoint);
-        if attempt == WriteAttempt::Again || (rules.keeps_edits && is_edited) {
+        let is_edited = self.merge_state.is_edited || sides.local.overrides.contains_key(endpoint);
+        if attempt == WriteAttempt::Retry || (rules.keeps_edits && is_edited) {
             plan.add_remote_edit(rules, WriteTarget::Persistent, endpoint, &wanted);
         }
     }
@@ -261,7 +261,7 @@ impl PersistentInstanceSync {
     ) {
         plan.add_local_patches(
             endpoint,
-            &sides.here.with_overrides(endpoint, &what.instance),
+            &sides.local.with_overrides(endpoint, &what.instance),
             &what.instance,
         );
         plan.stored.push((endpoint.clone(), what));

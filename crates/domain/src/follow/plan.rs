@@ -15,9 +15,9 @@ pub enum InstanceOrigin {
     ByApplication,
     /// The instance has the sync marker (a metadata entry) of this cluster. After an edit in the Nacos
     /// console, the next instance at that address inherits the marker.
-    ByUs,
+    ByThisCluster,
     /// The sync worker of another cluster registered the instance.
-    ByAnother,
+    ByOtherCluster,
 }
 
 /// An ephemeral instance as listed by the remote registry.
@@ -28,7 +28,7 @@ pub struct RemoteInstance {
     /// Settings of the instance, without the metadata entry that marks a synced instance.
     pub registered: Registered,
     /// Who registered the instance.
-    pub made: InstanceOrigin,
+    pub origin: InstanceOrigin,
 }
 
 /// A service as listed by the remote registry.
@@ -41,7 +41,7 @@ pub struct RemoteService {
     pub persistent: BTreeMap<Endpoint, Registered>,
     /// ID of the uninterrupted session in which the service was read, if any. The remote registry does not restart
     /// within a session.
-    pub contact: Option<u64>,
+    pub session_id: Option<u64>,
 }
 
 impl RemoteService {
@@ -57,7 +57,7 @@ pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
     /// The side that wins if a persistent instance initially exists in both registries.
-    pub decides: Side,
+    pub conflict_winner: Side,
     /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
     /// Whether persistent instances take their health from the remote registry instead of local health checks.
@@ -70,9 +70,9 @@ pub struct ServiceSyncSnapshot<'a> {
     /// Monotonic time, in milliseconds.
     pub now_ms: u64,
     /// The service in the remote registry.
-    pub there: &'a RemoteService,
+    pub remote: &'a RemoteService,
     /// The service in this cluster.
-    pub here: &'a LocalInstances,
+    pub local: &'a LocalInstances,
     /// Sync rules that apply to all services.
     pub rules: SyncRules,
 }
@@ -105,7 +105,7 @@ pub enum WriteOperation {
 #[derive(Clone, Debug, PartialEq)]
 pub struct RemoteWrite {
     /// The operation to perform on the remote instance.
-    pub verb: WriteOperation,
+    pub operation: WriteOperation,
     /// The kind of instance to write.
     pub target: WriteTarget,
     /// IP address, port and cluster of the instance.
@@ -119,7 +119,7 @@ pub struct RemoteWrite {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SyncPlan {
     /// Sync records to store in or delete from the replicated state.
-    pub notes: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
+    pub records: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
     /// Persistent instances to register locally.
     pub stored: Vec<(Endpoint, Registered)>,
     /// Operator patches to apply locally.
@@ -127,17 +127,17 @@ pub struct SyncPlan {
     /// Local copies of remote instances to register, or to remove immediately.
     pub copies: Vec<(Endpoint, Option<Registered>)>,
     /// Local copies of remote instances to remove, subject to the removal limits.
-    pub gone: Vec<(Endpoint, RemovalEffect)>,
+    pub stale_copies: Vec<(Endpoint, RemovalEffect)>,
     /// Persistent instances to remove from the given side, subject to the removal limits.
     pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
     pub writes: Vec<RemoteWrite>,
     /// Remote copies of local instances to stop tracking after the writes.
-    pub ended: Vec<Endpoint>,
+    pub finished_copies: Vec<Endpoint>,
     /// Persistent instances that both sides have changed.
     pub conflicts: Vec<Endpoint>,
     /// The reason why the service cannot be synced, if any.
-    pub refusal: Option<&'static str>,
+    pub skip_reason: Option<&'static str>,
     /// Number of instances that applications registered remotely.
     pub applications: usize,
 }
@@ -145,10 +145,10 @@ pub struct SyncPlan {
 impl SyncPlan {
     /// Whether there is nothing to do.
     pub fn is_idle(&self) -> bool {
-        let (refusal, applications) = (self.refusal, self.applications);
+        let (skip_reason, applications) = (self.skip_reason, self.applications);
         *self
             == SyncPlan {
-                refusal,
+                skip_reason,
                 applications,
                 ..SyncPlan::default()
             }
@@ -156,13 +156,13 @@ impl SyncPlan {
 
     pub(super) fn add_remote_write(
         &mut self,
-        verb: WriteOperation,
+        operation: WriteOperation,
         target: WriteTarget,
         endpoint: &Endpoint,
         what: &Registered,
     ) {
         self.writes.push(RemoteWrite {
-            verb,
+            operation,
             target,
             endpoint: endpoint.clone(),
             registered: what.clone(),
@@ -225,8 +225,8 @@ pub(super) fn merge_base_from_record(
     there: &Arc<Instance>,
 ) -> Arc<Instance> {
     match note {
-        SyncRecord::Agreed { agreed, .. } if agreed.theirs == md5(there) => Arc::clone(there),
-        SyncRecord::Agreed { agreed, .. } if agreed.ours == md5(here) => Arc::clone(here),
+        SyncRecord::InSync { md5s, .. } if md5s.remote == md5(there) => Arc::clone(there),
+        SyncRecord::InSync { md5s, .. } if md5s.local == md5(here) => Arc::clone(here),
         _ => Arc::new(Instance {
             enabled: true,
             ..(**there).clone()

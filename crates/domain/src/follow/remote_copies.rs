@@ -44,18 +44,18 @@ pub(super) struct ClassifiedInstances<'a> {
 
 #[derive(Clone, Debug, Default)]
 struct RemoteCopy {
-    link: InstanceMerge,
+    merge_state: InstanceMerge,
     /// The sync record in the replicated state. An instance is never copied to the remote registry without a record,
     /// because the next leader must know all copied instances.
-    note: Option<SyncRecord>,
+    record: Option<SyncRecord>,
     /// The registered settings; `None` if this node has not compared the synced instance yet.
     content: Option<Registered>,
     /// The instance as the remote registry last listed it.
     listed: Option<Arc<Instance>>,
     /// Time of deregistration, in milliseconds.
-    ended_ms: Option<u64>,
+    deregistered_ms: Option<u64>,
     /// Whether the application was also registered remotely when the copy was deregistered.
-    was_doubled: bool,
+    was_dual_registered: bool,
 }
 
 /// The remote copies of one service, including recently deregistered ones.
@@ -91,18 +91,18 @@ pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
 impl RemoteCopies {
     pub(super) fn classify<'a>(&self, sides: ServiceSyncSnapshot<'a>) -> ClassifiedInstances<'a> {
         let mut sorted = ClassifiedInstances::default();
-        for listed in &sides.there.ephemeral {
+        for listed in &sides.remote.ephemeral {
             let (endpoint, registered) = (&listed.endpoint, &listed.registered);
             let known = self.0.get(endpoint);
             let has_just_ended = |copy: &RemoteCopy| {
-                copy.ended_ms
+                copy.deregistered_ms
                     .is_some_and(|ms| sides.now_ms < ms + STALE_LISTING_MS)
             };
-            let is_copy = match listed.made {
-                InstanceOrigin::ByAnother => continue,
-                InstanceOrigin::ByUs if known.is_some_and(|copy| copy.note.is_some()) => true,
-                InstanceOrigin::ByUs if known.is_some_and(has_just_ended) => continue,
-                InstanceOrigin::ByUs => false,
+            let is_copy = match listed.origin {
+                InstanceOrigin::ByOtherCluster => continue,
+                InstanceOrigin::ByThisCluster if known.is_some_and(|copy| copy.record.is_some()) => true,
+                InstanceOrigin::ByThisCluster if known.is_some_and(has_just_ended) => continue,
+                InstanceOrigin::ByThisCluster => false,
                 InstanceOrigin::ByApplication => {
                     known.is_some_and(|copy| copy.has_lost_marker(sides, listed))
                 }
@@ -110,7 +110,7 @@ impl RemoteCopies {
             // An application that was killed remotely stays listed as unhealthy for a while, even if it now runs
             // locally.
             let is_left =
-                !registered.healthy && sides.here.clients.get(endpoint).is_some_and(|it| it.healthy);
+                !registered.healthy && sides.local.clients.get(endpoint).is_some_and(|it| it.healthy);
             if is_copy {
                 sorted.copies.insert(endpoint, registered);
             } else if !is_left {
@@ -130,10 +130,10 @@ impl RemoteCopies {
         let is_wanted = |endpoint: &Endpoint| !sorted.addresses.contains(&address(endpoint));
         // Deregister first, because a deregistration ignores the cluster name.
         self.0.retain(|endpoint, copy| {
-            (sides.here.clients.contains_key(endpoint) && is_wanted(endpoint))
+            (sides.local.clients.contains_key(endpoint) && is_wanted(endpoint))
                 || copy.remove_copy(sides, sorted, endpoint, plan)
         });
-        for (endpoint, registered) in &sides.here.clients {
+        for (endpoint, registered) in &sides.local.clients {
             if is_wanted(endpoint) {
                 let listed = sorted.copies.get(endpoint).copied();
                 let copy = self.0.entry(endpoint.clone()).or_default();
@@ -143,7 +143,7 @@ impl RemoteCopies {
     }
 
     pub(super) fn set_sync_record(&mut self, endpoint: &Endpoint, note: Option<SyncRecord>) {
-        self.0.entry(endpoint.clone()).or_default().note = note;
+        self.0.entry(endpoint.clone()).or_default().record = note;
     }
 
     pub(super) fn active_endpoints(&self) -> impl Iterator<Item = &Endpoint> {
@@ -168,20 +168,20 @@ impl RemoteCopies {
         let ended_ms = self
             .0
             .get(endpoint)
-            .filter(|copy| copy.was_doubled)
-            .and_then(|copy| copy.ended_ms);
+            .filter(|copy| copy.was_dual_registered)
+            .and_then(|copy| copy.deregistered_ms);
         ended_ms.is_some_and(|ms| EDIT_EXPIRY_WINDOW_MS.contains(&now_ms.saturating_sub(ms)))
     }
 
     pub(super) fn has_pending_work(&self) -> bool {
         let mut copies = self.0.values();
-        copies.any(|copy| !copy.is_active() || !copy.link.unconfirmed_writes().is_empty())
+        copies.any(|copy| !copy.is_active() || !copy.merge_state.unconfirmed_writes().is_empty())
     }
 
     pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
-        self.0.values().any(|copy| match copy.ended_ms {
+        self.0.values().any(|copy| match copy.deregistered_ms {
             Some(ended_ms) => now_ms < ended_ms + STALE_LISTING_MS,
-            None => copy.link.awaits_confirmation(now_ms),
+            None => copy.merge_state.awaits_confirmation(now_ms),
         })
     }
 
@@ -192,7 +192,7 @@ impl RemoteCopies {
 
 impl RemoteCopy {
     fn is_active(&self) -> bool {
-        self.note.is_some() && self.ended_ms.is_none()
+        self.record.is_some() && self.deregistered_ms.is_none()
     }
 
     /// Whether the metadata of the synced instance was replaced, which Nacos 1 and r-nacos allow. An application that
@@ -201,7 +201,7 @@ impl RemoteCopy {
         let theirs = without_heartbeat_settings(&listed.registered.instance);
         let differs =
             |known: &Registered| without_heartbeat_settings(&known.instance).metadata != theirs.metadata;
-        let here = sides.here.clients.get(&listed.endpoint);
+        let here = sides.local.clients.get(&listed.endpoint);
         !sides.rules.keeps_edits
             && self.is_active()
             && self.listed.is_some()
@@ -213,15 +213,15 @@ impl RemoteCopy {
     /// cluster may outlive that instance.
     fn start_sync(&mut self, now_ms: u64, registered: &Registered) {
         let has_just_ended = self
-            .ended_ms
+            .deregistered_ms
             .take()
             .is_some_and(|ms| now_ms < ms + STALE_LISTING_MS);
         let before = self.listed.take().filter(|_| has_just_ended);
         let earlier = before
             .into_iter()
-            .chain(self.link.unconfirmed_writes().last().cloned());
+            .chain(self.merge_state.unconfirmed_writes().last().cloned());
         let plain = without_heartbeat_settings(&registered.instance);
-        self.link = InstanceMerge::new(&plain, earlier.collect(), self.link.is_edited);
+        self.merge_state = InstanceMerge::new(&plain, earlier.collect(), self.merge_state.is_edited);
     }
 
     /// Registers the synced instance in the remote registry and propagates changes in both directions.
@@ -233,29 +233,29 @@ impl RemoteCopy {
         listed: Option<&Registered>,
         plan: &mut SyncPlan,
     ) {
-        let here = without_heartbeat_settings(&sides.here.with_overrides(endpoint, &registered.instance));
-        let is_overridden = sides.here.overrides.contains_key(endpoint);
+        let here = without_heartbeat_settings(&sides.local.with_overrides(endpoint, &registered.instance));
+        let is_overridden = sides.local.overrides.contains_key(endpoint);
         let mut there = listed.map(|listed| without_heartbeat_settings(&listed.instance));
-        if self.ended_ms.is_some() || (self.note.is_none() && self.content.is_none()) {
+        if self.deregistered_ms.is_some() || (self.record.is_none() && self.content.is_none()) {
             self.start_sync(sides.now_ms, registered);
             there = None;
-        } else if let (None, Some(note)) = (&self.link.base, self.note) {
+        } else if let (None, Some(note)) = (&self.merge_state.base, self.record) {
             let base = there
                 .as_ref()
                 .map(|there| merge_base_from_record(note, &here, there));
-            self.link = InstanceMerge::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
+            self.merge_state = InstanceMerge::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
         }
         let wanted = Registered {
             instance: match &there {
-                Some(there) => self.link.merge(&here, there),
+                Some(there) => self.merge_state.merge(&here, there),
                 None => Arc::clone(&here),
             },
             healthy: registered.healthy,
         };
         plan.add_local_patches(endpoint, &here, &wanted.instance);
-        if self.note.is_none() || (there.as_ref() == Some(&here) && self.note != Some(in_sync_record(&here)))
+        if self.record.is_none() || (there.as_ref() == Some(&here) && self.record != Some(in_sync_record(&here)))
         {
-            plan.notes
+            plan.records
                 .push((WriteTarget::Copy, endpoint.clone(), Some(in_sync_record(&here))));
         }
         // The copy can have heartbeat settings if an operator edit preserved them, or if rnacos 0.3
@@ -264,10 +264,10 @@ impl RemoteCopy {
             && listed.map(|listed| &listed.instance) != there.as_ref()
             && there.is_some();
         let attempt = self
-            .link
+            .merge_state
             .plan_remote_write(sides.now_ms, &wanted.instance, there.as_ref());
         let attempt = if has_beat_times {
-            Some(WriteAttempt::Again)
+            Some(WriteAttempt::Retry)
         } else {
             attempt
         };
@@ -276,7 +276,7 @@ impl RemoteCopy {
             plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
         if self.needs_remote_edit(sides, endpoint, &here, there.is_some(), attempt) {
-            self.link.is_edited = true;
+            self.merge_state.is_edited = true;
             plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
         // The edit must exist before its sync marker is removed. Otherwise Nacos would create an edit that enables the
@@ -296,11 +296,11 @@ impl RemoteCopy {
         is_listed: bool,
         attempt: Option<WriteAttempt>,
     ) -> bool {
-        let is_overridden = sides.here.overrides.contains_key(endpoint);
+        let is_overridden = sides.local.overrides.contains_key(endpoint);
         // An edit replaces the previous edit, which is unknown until the instance is listed. So a newly
         // synced instance is edited only if it might receive traffic.
         let is_held = sides
-            .here
+            .local
             .copies
             .get(endpoint)
             .is_some_and(|copy| !copy.instance.enabled);
@@ -308,9 +308,9 @@ impl RemoteCopy {
         match (is_listed, attempt) {
             (false, Some(_)) => sides.rules.keeps_edits && might_be_served,
             (true, Some(WriteAttempt::First)) => {
-                sides.rules.keeps_edits && (is_overridden || self.link.is_edited)
+                sides.rules.keeps_edits && (is_overridden || self.merge_state.is_edited)
             }
-            (true, Some(WriteAttempt::Again)) => true,
+            (true, Some(WriteAttempt::Retry)) => true,
             (_, None) => false,
         }
     }
@@ -323,18 +323,18 @@ impl RemoteCopy {
         endpoint: &Endpoint,
         plan: &mut SyncPlan,
     ) -> bool {
-        let ended_for_ms = self.ended_ms.map(|ms| sides.now_ms.saturating_sub(ms));
-        if self.note.is_none() {
+        let ended_for_ms = self.deregistered_ms.map(|ms| sides.now_ms.saturating_sub(ms));
+        if self.record.is_none() {
             return ended_for_ms.is_some_and(|ms| ms < EDIT_EXPIRY_WINDOW_MS.end + STALE_LISTING_MS);
         }
         if ended_for_ms.is_some_and(|ms| ms < DEREGISTER_RETRY_MS) {
             return true;
         }
-        self.ended_ms = Some(sides.now_ms);
-        plan.ended.push(endpoint.clone());
+        self.deregistered_ms = Some(sides.now_ms);
+        plan.finished_copies.push(endpoint.clone());
         let listed = sorted.copies.get(endpoint).copied();
         let has_returned = sorted.addresses.contains(&address(endpoint));
-        self.was_doubled = listed.is_some() && has_returned;
+        self.was_dual_registered = listed.is_some() && has_returned;
         if listed.is_none() && has_returned {
             // The application has registered remotely in place of the synced instance.
             return true;
@@ -344,13 +344,13 @@ impl RemoteCopy {
             healthy: true,
         });
         plan.add_remote_write(WriteOperation::Deregister, WriteTarget::Copy, endpoint, &last);
-        if sides.rules.keeps_edits && self.link.is_edited && (listed.is_some() || self.listed.is_some()) {
+        if sides.rules.keeps_edits && self.merge_state.is_edited && (listed.is_some() || self.listed.is_some()) {
             // The remote edit outlives the synced instance. The edit must keep neither the sync marker nor the disabled
             // state from the application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
-            last.instance = sides.here.with_overrides(endpoint, &last.instance);
+            last.instance = sides.local.with_overrides(endpoint, &last.instance);
             plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &last);
-            self.link.plan_remote_write(sides.now_ms, &last.instance, None);
+            self.merge_state.plan_remote_write(sides.now_ms, &last.instance, None);
         }
         true
     }

@@ -36,7 +36,7 @@ pub enum RemovalEffect {
     /// probably migrated and have different addresses now.
     Replaced,
     /// The remote registry dropped the instance while running, so its clients do not get the instance either.
-    Witnessed,
+    Observed,
 }
 
 /// Tracks pending and recent removals for one kind of entry on one side.
@@ -65,7 +65,7 @@ pub struct RemovalDecision<K> {
     /// Number of removals that are deferred until a later listing confirms them.
     pub waiting: usize,
     /// Number of removals that require confirmation by an operator.
-    pub asked: usize,
+    pub needs_confirmation: usize,
 }
 
 impl<K> Default for RemovalGuard<K> {
@@ -100,7 +100,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         {
             self.recent.pop_front();
         }
-        let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Witnessed;
+        let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Observed;
         let witnessed = missing.iter().filter(|one| is_witnessed(one)).count();
         let is_plausible = witnessed <= OBSERVED_REMOVALS_MAX.max(kept);
         let certain = missing.extract_if(.., |one| is_plausible && is_witnessed(one));
@@ -113,7 +113,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         let is_most = lost > 1 && lost * 2 > kept + lost;
         let is_much = together > 1 && together * 10 > kept + together;
         let before = std::mem::take(&mut self.waiting);
-        let (mut remove, mut lost, mut asked) = (Vec::new(), 0, 0);
+        let (mut remove, mut lost, mut needs_confirmation) = (Vec::new(), 0, 0);
         for (thing, effect) in missing {
             let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
             let is_listed_again = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
@@ -123,7 +123,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
                 lost += usize::from(is_lost(effect));
                 remove.push(thing);
             } else {
-                asked += usize::from(needs_operator);
+                needs_confirmation += usize::from(needs_operator);
                 self.waiting.insert(thing, since_ms);
             }
         }
@@ -137,8 +137,8 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         remove.extend(certain);
         RemovalDecision {
             remove,
-            waiting: self.waiting.len() - asked,
-            asked,
+            waiting: self.waiting.len() - needs_confirmation,
+            needs_confirmation,
         }
     }
 }
@@ -147,14 +147,14 @@ impl<K: Ord + Clone> RemovalGuard<K> {
 mod tests {
     use super::*;
 
-    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced, Witnessed};
+    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced, Observed};
 
     fn missing_entries(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
         range.map(|thing| (thing, effect)).collect()
     }
 
     fn decision_counts(judged: &RemovalDecision<u32>) -> (usize, usize, usize) {
-        (judged.remove.len(), judged.waiting, judged.asked)
+        (judged.remove.len(), judged.waiting, judged.needs_confirmation)
     }
 
     #[test]
@@ -322,7 +322,7 @@ mod tests {
     fn observed_removals_wait_only_in_bulk() {
         let mut removals = RemovalGuard::default();
         for (gone, kept, expected) in [(10, 0, (10, 0, 0)), (30, 30, (30, 0, 0)), (11, 10, (0, 0, 11))] {
-            let judged = removals.decide_removals(0, missing_entries(0..gone, Witnessed), kept, None);
+            let judged = removals.decide_removals(0, missing_entries(0..gone, Observed), kept, None);
             assert_eq!(decision_counts(&judged), expected);
         }
     }

@@ -17,7 +17,7 @@ pub struct SyncTask {
     /// Password of the user. Backups without secrets do not contain it.
     pub password: Box<str>,
     /// The side that wins if both have changed a config.
-    pub decides: Side,
+    pub conflict_winner: Side,
     /// The namespaces to sync; empty for all.
     pub namespaces: Vec<NamespaceId>,
     /// Whether this cluster mirrors another rnacos site: remote configs and persistent instances are copied and are
@@ -75,7 +75,7 @@ impl SyncTask {
     }
 
     /// Whether the task requires feature level 4, which version 0.3 does not support.
-    pub fn requires_feature_level_4(&self) -> bool {
+    pub fn uses_sync_options(&self) -> bool {
         self.decrypts || self.url.contains(',')
     }
 
@@ -93,7 +93,7 @@ impl SyncTask {
     ) -> SyncStep {
         match self.is_read_only {
             true => compare_read_only(theirs, ours, agreed),
-            false => compare(theirs, ours, agreed, self.decides),
+            false => compare(theirs, ours, agreed, self.conflict_winner),
         }
     }
 
@@ -178,34 +178,34 @@ impl SyncKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncRecord {
     /// The state when both sides were last in sync.
-    Agreed {
+    InSync {
         /// The local and remote MD5s at the last sync.
-        agreed: BaseMd5s,
+        md5s: BaseMd5s,
         /// MD5 of the content that lost a conflict, kept until an operator has reviewed it.
-        lost: Option<Md5>,
+        loser_md5: Option<Md5>,
         /// The remote registry. Any registry other than that of the current task requires feature level 5.
         registry: RegistryId,
     },
     /// A local instance was copied to the remote registry.
-    Made,
+    RemoteCopy,
 }
 
 impl SyncRecord {
     /// Creates the record of the current sync task for an entry that is in sync.
-    pub fn for_current_task(agreed: BaseMd5s, lost: Option<Md5>) -> SyncRecord {
+    pub fn for_current_task(md5s: BaseMd5s, loser_md5: Option<Md5>) -> SyncRecord {
         let registry = RegistryId::CURRENT_SYNC_TASK;
-        SyncRecord::Agreed {
-            agreed,
-            lost,
+        SyncRecord::InSync {
+            md5s,
+            loser_md5,
             registry,
         }
     }
 
     /// Creates the sync base record for a registry that is not being synced.
-    pub fn from_sync_base(agreed: BaseMd5s, registry: RegistryId) -> SyncRecord {
-        SyncRecord::Agreed {
-            agreed,
-            lost: None,
+    pub fn from_sync_base(md5s: BaseMd5s, registry: RegistryId) -> SyncRecord {
+        SyncRecord::InSync {
+            md5s,
+            loser_md5: None,
             registry,
         }
     }
@@ -214,16 +214,16 @@ impl SyncRecord {
     /// registry.
     pub fn base_md5s(self) -> Option<BaseMd5s> {
         match self {
-            SyncRecord::Agreed { agreed, .. } => Some(agreed),
-            SyncRecord::Made => None,
+            SyncRecord::InSync { md5s, .. } => Some(md5s),
+            SyncRecord::RemoteCopy => None,
         }
     }
 
     /// Returns the registry that the record refers to.
     pub fn registry(self) -> RegistryId {
         match self {
-            SyncRecord::Agreed { registry, .. } => registry,
-            SyncRecord::Made => RegistryId::CURRENT_SYNC_TASK,
+            SyncRecord::InSync { registry, .. } => registry,
+            SyncRecord::RemoteCopy => RegistryId::CURRENT_SYNC_TASK,
         }
     }
 
@@ -233,11 +233,11 @@ impl SyncRecord {
     pub fn preserve_conflict(self, before: Option<SyncRecord>) -> SyncRecord {
         match (self, before) {
             (
-                SyncRecord::Agreed {
-                    agreed, lost: None, ..
+                SyncRecord::InSync {
+                    md5s, loser_md5: None, ..
                 },
-                Some(SyncRecord::Agreed { lost, .. }),
-            ) => SyncRecord::for_current_task(agreed, lost),
+                Some(SyncRecord::InSync { loser_md5, .. }),
+            ) => SyncRecord::for_current_task(md5s, loser_md5),
             (note, _) => note,
         }
     }
@@ -249,11 +249,11 @@ pub enum SyncEdit {
     /// Starts a sync task, or updates the options of the current one.
     Begin(SyncTask),
     /// Sets the phase of the task.
-    Turn(SyncPhase),
+    SetPhase(SyncPhase),
     /// Confirms the pending removals on behalf of an operator.
     Confirm,
     /// Stores or deletes sync records. The batch size limit of naming commands applies.
-    Note(Vec<(SyncKey, Option<SyncRecord>)>),
+    PutRecords(Vec<(SyncKey, Option<SyncRecord>)>),
     /// Registers, updates or removes local copies of remote instances. The batch size limit of naming
     /// commands applies.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
@@ -266,19 +266,19 @@ pub enum SyncEdit {
 
 impl SyncEdit {
     /// Whether the change requires feature level 4, which version 0.3 does not support.
-    pub fn requires_feature_level_4(&self) -> bool {
-        matches!(self, SyncEdit::Begin(task) if task.requires_feature_level_4())
+    pub fn uses_sync_options(&self) -> bool {
+        matches!(self, SyncEdit::Begin(task) if task.uses_sync_options())
     }
 
     /// Whether the change affects the sync base, which version 0.4 does not support.
-    pub fn requires_feature_level_5(&self) -> bool {
+    pub fn uses_sync_base(&self) -> bool {
         let is_base = |(about, note): &(SyncKey, Option<SyncRecord>)| {
             matches!(about, SyncKey::Namespace(_))
                 || note.is_some_and(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)
         };
         match self {
             SyncEdit::Begin(task) => !task.bases.is_empty(),
-            SyncEdit::Note(notes) => notes.iter().any(is_base),
+            SyncEdit::PutRecords(notes) => notes.iter().any(is_base),
             _ => false,
         }
     }
@@ -292,7 +292,7 @@ pub enum SyncEditRejection {
     Busy,
     /// There is no sync task.
     #[error("this cluster is not syncing with another registry")]
-    Nothing,
+    NoTask,
     /// Synced instances or sync records remain.
     #[error("the sync state has not been fully cleaned up yet")]
     NotEmpty,

@@ -11,18 +11,18 @@ use crate::naming::{Instance, LocalInstances};
 #[test]
 fn conflict_record_survives_config_change() {
     let md5 = |byte| Md5([byte; 16]);
-    let note = |both, lost| SyncRecord::Agreed {
+    let note = |both, loser_md5| SyncRecord::InSync {
         registry: super::RegistryId::CURRENT_SYNC_TASK,
-        agreed: BaseMd5s {
-            theirs: md5(both),
-            ours: md5(both),
+        md5s: BaseMd5s {
+            remote: md5(both),
+            local: md5(both),
         },
-        lost,
+        loser_md5,
     };
-    let lost = Some(note(1, Some(md5(7))));
-    assert_eq!(note(2, None).preserve_conflict(lost), note(2, Some(md5(7))));
+    let loser_md5 = Some(note(1, Some(md5(7))));
+    assert_eq!(note(2, None).preserve_conflict(loser_md5), note(2, Some(md5(7))));
     assert_eq!(
-        note(2, Some(md5(8))).preserve_conflict(lost),
+        note(2, Some(md5(8))).preserve_conflict(loser_md5),
         note(2, Some(md5(8)))
     );
     assert_eq!(
@@ -34,17 +34,17 @@ fn conflict_record_survives_config_change() {
 
 #[test]
 fn task_update_cannot_change_registry() {
-    let task = |url: &str, decides| SyncTask {
+    let task = |url: &str, conflict_winner| SyncTask {
         url: url.into(),
-        decides,
+        conflict_winner,
         ..SyncTask::default()
     };
-    let before = task("http://10.0.0.1:8848", Side::Theirs);
+    let before = task("http://10.0.0.1:8848", Side::Remote);
     assert_eq!(
-        before.check_replacement(&task("http://10.0.0.1:8848", Side::Ours), false),
+        before.check_replacement(&task("http://10.0.0.1:8848", Side::Local), false),
         Ok(())
     );
-    let other = task("http://10.0.0.2:8848", Side::Theirs);
+    let other = task("http://10.0.0.2:8848", Side::Remote);
     assert_eq!(
         before.check_replacement(&other, false),
         Err(SyncEditRejection::Busy)
@@ -77,23 +77,23 @@ fn registered(healthy: bool, metadata: &[(&str, &str)]) -> Registered {
     Registered { instance, healthy }
 }
 
-fn remote_service(made: InstanceOrigin, registered: Registered) -> RemoteService {
+fn remote_service(origin: InstanceOrigin, registered: Registered) -> RemoteService {
     let endpoint = endpoint();
     RemoteService {
         ephemeral: vec![RemoteInstance {
             endpoint,
             registered,
-            made,
+            origin,
         }],
         ..RemoteService::default()
     }
 }
 
-fn compute_plan(memory: &mut ServiceSyncState, there: &RemoteService, here: &LocalInstances) -> SyncPlan {
+fn compute_plan(memory: &mut ServiceSyncState, remote: &RemoteService, local: &LocalInstances) -> SyncPlan {
     memory.compare(ServiceSyncSnapshot {
         now_ms: 1,
-        there,
-        here,
+        remote,
+        local,
         rules: SyncRules {
             keeps_edits: true,
             copies_health: true,
@@ -104,7 +104,7 @@ fn compute_plan(memory: &mut ServiceSyncState, there: &RemoteService, here: &Loc
 
 #[test]
 fn instances_synced_by_other_clusters_are_ignored() {
-    let there = remote_service(InstanceOrigin::ByAnother, registered(true, &[]));
+    let there = remote_service(InstanceOrigin::ByOtherCluster, registered(true, &[]));
     let plan = compute_plan(
         &mut ServiceSyncState::default(),
         &there,
@@ -115,7 +115,7 @@ fn instances_synced_by_other_clusters_are_ignored() {
 
 #[test]
 fn marker_alone_does_not_identify_synced_instance() {
-    let there = remote_service(InstanceOrigin::ByUs, registered(true, &[]));
+    let there = remote_service(InstanceOrigin::ByThisCluster, registered(true, &[]));
     let plan = compute_plan(
         &mut ServiceSyncState::default(),
         &there,
@@ -131,7 +131,7 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
     let metadata = [("preserved.ip.delete.timeout", "3000"), ("zone", "a")];
     here.clients.insert(endpoint(), registered(true, &metadata));
     let writes = compute_plan(&mut ServiceSyncState::default(), &there, &here).writes;
-    let writes: Vec<_> = writes.into_iter().map(|it| (it.verb, it.registered)).collect();
+    let writes: Vec<_> = writes.into_iter().map(|it| (it.operation, it.registered)).collect();
     assert_eq!(
         writes,
         [(WriteOperation::Register, registered(true, &metadata[1..]))]
@@ -148,7 +148,7 @@ fn persistent_instance_disabled_before_first_sync_stays_disabled() {
     let writes = plan
         .writes
         .iter()
-        .map(|it| (it.verb, it.registered.instance.enabled));
+        .map(|it| (it.operation, it.registered.instance.enabled));
     assert_eq!(
         Vec::from_iter(writes),
         [(WriteOperation::Register, false), (WriteOperation::Edit, false)]
@@ -158,24 +158,24 @@ fn persistent_instance_disabled_before_first_sync_stays_disabled() {
 
 #[test]
 fn write_sent_late_does_not_undo_local_deletion() {
-    let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
+    let (mut remote, mut here) = (RemoteService::default(), LocalInstances::default());
     let mut state = ServiceSyncState::default();
     here.persistent.insert(endpoint(), registered(true, &[]));
-    assert_eq!(compute_plan(&mut state, &there, &here).writes.len(), 1);
+    assert_eq!(compute_plan(&mut state, &remote, &here).writes.len(), 1);
     here.persistent.clear();
     state.record_write_sent(60_000, &endpoint());
-    let mut compare = |now_ms, there: &RemoteService| {
+    let mut compare = |now_ms, remote: &RemoteService| {
         state.compare(ServiceSyncSnapshot {
             now_ms,
-            there,
-            here: &here,
+            remote,
+            local: &here,
             rules: SyncRules::default(),
         })
     };
     // The first list after the write does not contain the instance yet.
-    assert_eq!(compare(60_010, &there).stored.len(), 0);
-    there.persistent.insert(endpoint(), registered(true, &[]));
-    let plan = compare(61_000, &there);
+    assert_eq!(compare(60_010, &remote).stored.len(), 0);
+    remote.persistent.insert(endpoint(), registered(true, &[]));
+    let plan = compare(61_000, &remote);
     assert_eq!((plan.stored.len(), plan.removed.len()), (0, 1));
 }
 

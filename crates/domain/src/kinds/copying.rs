@@ -47,15 +47,15 @@ impl CopyOperation {
         StoredKind::ALL
             .iter()
             .filter_map(move |&kind| match kind.copy_policy(self) {
-                CopyPolicy::Named(reason) => Some((kind, reason)),
-                CopyPolicy::Copied | CopyPolicy::OfCluster | CopyPolicy::Internal => None,
+                CopyPolicy::Skipped(reason) => Some((kind, reason)),
+                CopyPolicy::Copied | CopyPolicy::ClusterScoped | CopyPolicy::Internal => None,
             })
     }
 
     /// Returns the cluster-scoped kinds that this operation skips. Its report lists them once.
     pub fn skipped_cluster_kinds(self) -> impl Iterator<Item = StoredKind> {
         let all = StoredKind::ALL.iter().copied();
-        all.filter(move |kind| kind.copy_policy(self) == CopyPolicy::OfCluster)
+        all.filter(move |kind| kind.copy_policy(self) == CopyPolicy::ClusterScoped)
     }
 }
 
@@ -65,9 +65,9 @@ pub enum CopyPolicy {
     /// The kind is copied. If one side cannot store or expose it, the report says so.
     Copied,
     /// The kind is skipped. If the namespace has objects of this kind, the report lists them with this reason.
-    Named(&'static str),
+    Skipped(&'static str),
     /// The kind is skipped because it is cluster-scoped. The report lists all such kinds once.
-    OfCluster,
+    ClusterScoped,
     /// The kind is internal server state. It is not user data, so it is neither copied nor reported.
     Internal,
 }
@@ -79,7 +79,7 @@ pub enum ObjectReferences {
     None,
     /// References by name to objects of this kind in the same namespace. In a copy, they resolve to the new namespace
     /// without being rewritten.
-    Beside(StoredKind),
+    SameNamespace(StoredKind),
     /// A reference to a service, including its namespace ID. A copy operation must rewrite the ID if it
     /// refers to the source namespace.
     ServiceWithNamespace,
@@ -92,33 +92,33 @@ impl StoredKind {
     /// Returns how `copier` handles this kind.
     pub fn copy_policy(self, copier: CopyOperation) -> CopyPolicy {
         use CopyOperation::{Clone, Export, Import, Promote};
-        use CopyPolicy::{Copied, Internal, Named, OfCluster};
+        use CopyPolicy::{Copied, Internal, Skipped, ClusterScoped};
         match (self, copier) {
             (Config | McpServer | Agent, _) => Copied,
             (Namespace, Import | Export | CopyOperation::Follow) => Copied,
-            (Namespace, Promote | Clone) => Named("the target keeps its own name and description"),
+            (Namespace, Promote | Clone) => Skipped("the target keeps its own name and description"),
             (Variant, Import | Export) => Copied,
             (Variant, Promote | Clone | CopyOperation::Follow) => {
-                Named("gray rules select clients of the source, not of the target")
+                Skipped("gray rules select clients of the source, not of the target")
             }
             (History, Import | Export) => Copied,
-            (History, Promote | Clone | CopyOperation::Follow) => Named("the target keeps its own history"),
+            (History, Promote | Clone | CopyOperation::Follow) => Skipped("the target keeps its own history"),
             (Prompt | Skill, Import | Export | Promote | CopyOperation::Follow) => Copied,
-            (Prompt | Skill, Clone) => Named(
+            (Prompt | Skill, Clone) => Skipped(
                 "clone copies only the selected configs; use `rnacos config promote` to copy prompts and skills",
             ),
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
-            (Service, CopyOperation::Follow) => Named("each registry keeps its own service settings"),
-            (Service | Instance, Promote | Clone) => Named("each namespace has its own services"),
-            (Override, _) => Named("instance settings apply only to the source's instances; set them again in the target"),
-            (Proposal, _) => Named("approvals are valid only in the source; create the proposals again"),
-            (ApprovalRule, _) => Named("set approval rules with `rnacos namespace approvals`"),
-            (SyntaxRule, _) => Named("set syntax rules with `rnacos namespace syntax`"),
-            (NamespaceSetting, _) => Named("edit namespace settings on the namespace page of the console"),
-            (Quota, _) => Named("quotas are not enforced; set them again in the target if your tools read them"),
+            (Service, CopyOperation::Follow) => Skipped("each registry keeps its own service settings"),
+            (Service | Instance, Promote | Clone) => Skipped("each namespace has its own services"),
+            (Override, _) => Skipped("instance settings apply only to the source's instances; set them again in the target"),
+            (Proposal, _) => Skipped("approvals are valid only in the source; create the proposals again"),
+            (ApprovalRule, _) => Skipped("set approval rules with `rnacos namespace approvals`"),
+            (SyntaxRule, _) => Skipped("set syntax rules with `rnacos namespace syntax`"),
+            (NamespaceSetting, _) => Skipped("edit namespace settings on the namespace page of the console"),
+            (Quota, _) => Skipped("quotas are not enforced; set them again in the target if your tools read them"),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | CopyOperation::Follow)
-            | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => OfCluster,
+            | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => ClusterScoped,
             (Membership | Session | SigningSecret, _) => Internal,
         }
     }
@@ -127,8 +127,8 @@ impl StoredKind {
     pub fn object_references(self) -> ObjectReferences {
         match self {
             McpServer => ObjectReferences::ServiceWithNamespace,
-            Variant | History | Proposal | ApprovalRule | SyntaxRule => ObjectReferences::Beside(Config),
-            Agent | Instance | Override => ObjectReferences::Beside(Service),
+            Variant | History | Proposal | ApprovalRule | SyntaxRule => ObjectReferences::SameNamespace(Config),
+            Agent | Instance | Override => ObjectReferences::SameNamespace(Service),
             Permission | Webhook | Follow => ObjectReferences::Namespaces,
             Membership | Session | Namespace | Config | Prompt | Skill | Service | NamespaceSetting
             | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Audit

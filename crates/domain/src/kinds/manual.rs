@@ -50,13 +50,13 @@ pub fn limits_markdown() -> String {
         } else {
             "no"
         };
-        let (limit, way_out) = match kind.count_limit() {
+        let (limit, advice) = match kind.count_limit() {
             CountLimit::Disk => ("disk space".to_owned(), "delete some"),
             CountLimit::Fixed(limit) => (limit.to_owned(), ""),
-            CountLimit::Count { max, of, way_out } => (format!("{max} {of}"), way_out),
+            CountLimit::Count { max, subject, advice } => (format!("{max} {subject}"), advice),
         };
         text += &format!(
-            "| {} | {covered} | {removable} | {limit} | {way_out} |\n",
+            "| {} | {covered} | {removable} | {limit} | {advice} |\n",
             kind.name()
         );
     }

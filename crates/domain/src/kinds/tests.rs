@@ -71,12 +71,12 @@ fn every_action_has_kind_with_webhook_topic() {
 fn namespaced_kinds_are_copied_or_reported() {
     for kind in StoredKind::ALL {
         for copier in CopyOperation::ALL {
-            let is_right = match kind.copy_policy(copier) {
+            let is_correct = match kind.copy_policy(copier) {
                 CopyPolicy::Copied => true,
-                CopyPolicy::Named(reason) => kind.is_namespaced() && !reason.is_empty(),
-                CopyPolicy::OfCluster | CopyPolicy::Internal => !kind.is_namespaced(),
+                CopyPolicy::Skipped(reason) => kind.is_namespaced() && !reason.is_empty(),
+                CopyPolicy::ClusterScoped | CopyPolicy::Internal => !kind.is_namespaced(),
             };
-            assert!(is_right, "{kind:?} {copier:?}");
+            assert!(is_correct, "{kind:?} {copier:?}");
         }
     }
 }

@@ -129,8 +129,8 @@ fn invariants_hold_under_random_edits() {
             let was_free = lock.holder.is_none();
             match next(6) {
                 0..=2 => {
-                    let answer = acquire(&mut lock, kind, owner, next(2), index);
-                    if let LockOutcome::Held { count: 1, token } = answer {
+                    let response = acquire(&mut lock, kind, owner, next(2), index);
+                    if let LockOutcome::Held { count: 1, token } = response {
                         assert!(was_free && token > newest);
                         assert!(first.is_none_or(|first| *first == *owner), "out of order");
                         newest = token;

@@ -30,9 +30,9 @@ pub fn check(key: &ConfigKey) -> Result<(), ValidationError> {
 /// # Errors
 /// The name is `.` or `..`, or contains whitespace or control characters.
 pub fn check_gray_name(name: &str) -> Result<(), ValidationError> {
-    let is_right = !is_dot_segment(name)
+    let is_correct = !is_dot_segment(name)
         && !name.contains(|character: char| character.is_whitespace() || character.is_control());
-    if is_right {
+    if is_correct {
         Ok(())
     } else {
         Err(ValidationError::IllegalCharacters { name: "grayName" })

@@ -29,7 +29,7 @@ pub struct UnknownNamespace {
 impl UnknownNamespace {
     /// Returns an error with a suggestion if `given` is not an ID in `namespaces`, a list of IDs and display
     /// names.
-    pub fn find(given: &str, namespaces: &[(&str, &str)]) -> Option<UnknownNamespace> {
+    pub fn detect(given: &str, namespaces: &[(&str, &str)]) -> Option<UnknownNamespace> {
         let given = given.trim();
         if matches!(given, "" | "public") || namespaces.iter().any(|(id, _)| *id == given) {
             return None;
@@ -75,7 +75,7 @@ mod tests {
     fn unknown_id_suggests_intended_namespace() {
         let all = [("prod", "Production"), ("test", "prod-old"), ("3f2c", "生产")];
         let message = |given| {
-            UnknownNamespace::find(given, &all)
+            UnknownNamespace::detect(given, &all)
                 .map(|it| it.to_string())
                 .unwrap_or_default()
         };

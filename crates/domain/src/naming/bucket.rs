@@ -66,7 +66,7 @@ impl Registry {
         BucketPage {
             origin,
             bucket,
-            through: self.complete_revision(origin),
+            through: self.contiguous_revision(origin),
             after: after.cloned(),
             more,
             deltas,
@@ -93,7 +93,7 @@ impl Registry {
         for key in stale {
             self.remove_replica(now_ms, origin, &key);
         }
-        let floor = self.complete_revision(origin);
+        let floor = self.contiguous_revision(origin);
         for delta in bucket.deltas {
             if bucket_index(&delta.key.service) != bucket.bucket {
                 continue;
@@ -106,7 +106,7 @@ impl Registry {
                 None => bucket.through >= floor || change > floor,
             });
         }
-        self.copies.entry(origin).or_default().dropping = None;
+        self.replicas.entry(origin).or_default().dropping = None;
         Ok(())
     }
 

@@ -24,9 +24,9 @@ pub(super) struct RecordChangelog {
     newest: Revision,
     by_revision: BTreeMap<Revision, RecordChange>,
     /// Revisions that are removals.
-    gone: BTreeSet<Revision>,
+    removals: BTreeSet<Revision>,
     /// Removals up to this revision may have been discarded.
-    forgotten: Revision,
+    pruned_through: Revision,
 }
 
 /// The newest change of a record.
@@ -35,7 +35,7 @@ pub(super) enum RecordChange {
     /// The record was written; the registry has its content.
     Written(RecordId),
     /// The record was removed. Boxed because nearly all changes are writes.
-    Gone(Box<RecordKey>),
+    Removed(Box<RecordKey>),
 }
 
 impl RecordChangelog {
@@ -60,10 +60,10 @@ impl RecordChangelog {
         self.by_revision.remove(&before);
         self.newest.0 += 1;
         self.by_revision
-            .insert(self.newest, RecordChange::Gone(Box::new(key)));
-        self.gone.insert(self.newest);
-        if self.gone.len() > RETAINED_REMOVALS_MAX
-            && let Some(oldest) = self.gone.first().copied()
+            .insert(self.newest, RecordChange::Removed(Box::new(key)));
+        self.removals.insert(self.newest);
+        if self.removals.len() > RETAINED_REMOVALS_MAX
+            && let Some(oldest) = self.removals.first().copied()
         {
             self.discard_removal(oldest);
         }
@@ -72,7 +72,7 @@ impl RecordChangelog {
     /// Discards removals that every peer has acknowledged, up to [`PRUNE_BATCH_SIZE`] per call.
     pub(super) fn prune_acknowledged(&mut self, by_all: Revision) {
         let confirmed: Vec<_> = self
-            .gone
+            .removals
             .range(..=by_all)
             .take(PRUNE_BATCH_SIZE)
             .copied()
@@ -84,8 +84,8 @@ impl RecordChangelog {
 
     fn discard_removal(&mut self, revision: Revision) {
         self.by_revision.remove(&revision);
-        self.gone.remove(&revision);
-        self.forgotten = self.forgotten.max(revision);
+        self.removals.remove(&revision);
+        self.pruned_through = self.pruned_through.max(revision);
     }
 
     /// Returns the changes after `known`, in order; `None` if any later removal has been discarded.
@@ -94,7 +94,7 @@ impl RecordChangelog {
         known: Revision,
     ) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
         let after = Revision(known.0.saturating_add(1));
-        (known >= self.forgotten).then(|| {
+        (known >= self.pruned_through).then(|| {
             let range = self.by_revision.range(after..);
             range.map(|(revision, change)| (*revision, change))
         })
@@ -128,14 +128,14 @@ impl Default for Digest {
 
 impl Digest {
     /// Adds a record, or removes it if it was added before.
-    pub fn toggle(&mut self, bucket: usize, digest: u64) {
+    pub fn toggle_record(&mut self, bucket: usize, digest: u64) {
         if let Some(sum) = self.0.get_mut(bucket) {
             *sum ^= digest;
         }
     }
 
     /// Returns the checksum of each bucket.
-    pub fn sums(&self) -> &[u64; BUCKET_COUNT] {
+    pub fn bucket_checksums(&self) -> &[u64; BUCKET_COUNT] {
         &self.0
     }
 
@@ -165,7 +165,7 @@ mod tests {
         RecordKey {
             service: ServiceKey::new(&NamespaceId::default(), "g", "s"),
             endpoint: Endpoint::new("10.0.0.1", port, ""),
-            owner: Owner::Beats,
+            owner: Owner::Heartbeats,
         }
     }
 
@@ -181,7 +181,7 @@ mod tests {
             all,
             [
                 (Revision(2), &RecordChange::Written(RecordId(2))),
-                (Revision(4), &RecordChange::Gone(Box::new(key(1))))
+                (Revision(4), &RecordChange::Removed(Box::new(key(1))))
             ]
         );
         assert_eq!(changes.changes_since_revision(Revision(2)).unwrap().count(), 1);

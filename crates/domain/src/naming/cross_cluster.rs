@@ -18,7 +18,7 @@ impl Registry {
     pub fn find_in_any_cluster(&self, service: &ServiceKey, there: &Endpoint, kind: Kind) -> Vec<Endpoint> {
         let is_of_kind = |entry: &Entry| match kind {
             Kind::Ephemeral => {
-                let beats = |record: &Record| record.is_live() && record.owner == Owner::Beats;
+                let beats = |record: &Record| record.is_live() && record.owner == Owner::Heartbeats;
                 entry.winning_record().is_some_and(Record::is_live) && entry.records.iter().any(beats)
             }
             Kind::Persistent => entry.persistent.is_some(),
@@ -65,7 +65,7 @@ impl Registry {
         }
         let has_left = |entry: &Entry| {
             let winner = entry.winning_record().filter(|winner| !winner.is_live());
-            winner.is_some_and(|tombstone| now_ms < tombstone.heard_ms + HEARTBEAT_HOLDOFF_MS)
+            winner.is_some_and(|tombstone| now_ms < tombstone.last_activity_ms + HEARTBEAT_HOLDOFF_MS)
         };
         let mut others = self.entries_in_other_clusters(service, there);
         let left = others.find(|(_, entry)| has_left(entry));
@@ -82,19 +82,19 @@ impl Registry {
     /// Deregisters an instance for an HTTP client, even if this node does not know it. Registrations by gRPC
     /// connections are kept (nacos-protocol.md, "Failure handling"). If a tombstone must be written, it also
     /// hides the gRPC registrations; each affected connection, on any node, is then probed to confirm that
-    /// its client is alive ([`RegistryEvent::Covered`]).
+    /// its client is alive ([`RegistryEvent::HiddenByTombstone`]).
     pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
-        let me = self.me;
+        let me = self.local_origin;
         let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
         let live: Vec<&Record> = records
             .into_iter()
             .flatten()
             .filter(|record| record.is_live())
             .collect();
-        let is_connected = live.iter().any(|record| record.owner != Owner::Beats);
+        let is_connected = live.iter().any(|record| record.owner != Owner::Heartbeats);
         let beats_there = live
             .iter()
-            .any(|record| record.owner == Owner::Beats && record.origin != me);
+            .any(|record| record.owner == Owner::Heartbeats && record.origin != me);
         if !is_connected {
             self.deregister(now_ms, service, endpoint);
         } else if beats_there {
@@ -102,9 +102,9 @@ impl Registry {
             let asked = self
                 .entry(service, endpoint)
                 .map_or_else(Vec::new, |entry| self.own_connections(entry));
-            self.events.extend(asked.into_iter().map(RegistryEvent::Covered));
+            self.events.extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
         } else {
-            self.remove_own_record(now_ms, service, endpoint, &Owner::Beats);
+            self.remove_own_record(now_ms, service, endpoint, &Owner::Heartbeats);
         }
     }
 
@@ -114,7 +114,7 @@ impl Registry {
         let beats_alone = |entry: &Entry| {
             let mut live = entry.records.iter().filter(|record| record.is_live());
             entry.winning_record().is_some_and(Record::is_live)
-                && live.all(|record| record.owner == Owner::Beats)
+                && live.all(|record| record.owner == Owner::Heartbeats)
         };
         let others = self.entries_in_other_clusters(service, here);
         let left = others.filter(|(_, entry)| beats_alone(entry));

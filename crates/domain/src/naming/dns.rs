@@ -35,10 +35,10 @@ pub enum DnsEntry {
     /// The name of a service. It has addresses and SRV records.
     Service(Arc<DnsService>),
     /// An SRV name: `_http._tcp.` followed by the service name. It has only SRV records.
-    Ports(Arc<DnsService>),
+    Srv(Arc<DnsService>),
     /// An empty non-terminal: a name that has no records but has names below it. If it were reported as
     /// missing, a resolver that queries label by label would skip all its subdomains (RFC 8020).
-    Above,
+    EmptyNonTerminal,
     /// No such name.
     Missing,
 }
@@ -66,14 +66,14 @@ impl Registry {
     /// Enables DNS names for the current and future services of these namespaces. Later calls have no effect. Without
     /// this call, no names exist and the registry does not maintain the index.
     pub fn enable_dns_names(&mut self, namespaces: &Namespaces) {
-        if self.listed.dns.is_some() {
+        if self.index.dns.is_some() {
             return;
         }
         let mut index = DnsIndex::new(namespaces.clone());
         for key in self.services.names().iter().filter(|key| self.is_listed(key)) {
             index.set_service_exists(key, true);
         }
-        self.listed.dns = Some(Box::new(index));
+        self.index.dns = Some(Box::new(index));
     }
 
     /// Resolves a DNS name. Only the first query after a change iterates over the instances of a service.
@@ -81,7 +81,7 @@ impl Registry {
         if let Some(rest) = name.strip_prefix(SRV_SERVICE_PREFIX)
             && let DnsEntry::Service(service) = self.resolve_with_group_alias(rest)
         {
-            return DnsEntry::Ports(service);
+            return DnsEntry::Srv(service);
         }
         match (
             self.resolve_with_group_alias(name),
@@ -90,7 +90,7 @@ impl Registry {
             (DnsEntry::Missing, Some(rest))
                 if matches!(self.resolve_with_group_alias(rest), DnsEntry::Service(_)) =>
             {
-                DnsEntry::Above
+                DnsEntry::EmptyNonTerminal
             }
             (entry, _) => entry,
         }
@@ -108,7 +108,7 @@ impl Registry {
     }
 
     fn resolve_literal_name(&mut self, name: &str) -> DnsEntry {
-        let (services, index) = (&self.services, self.listed.dns.as_deref_mut());
+        let (services, index) = (&self.services, self.index.dns.as_deref_mut());
         let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
             return DnsEntry::Missing;
         };
@@ -118,12 +118,12 @@ impl Registry {
             is_above |= has_below;
             match meaning {
                 Resolution::Service(service) if !is_disputed => return DnsEntry::Service(service),
-                Resolution::Disputed => is_disputed = true,
-                Resolution::Service(_) | Resolution::Nobody => {}
+                Resolution::Ambiguous => is_disputed = true,
+                Resolution::Service(_) | Resolution::NotFound => {}
             }
         }
         if is_above {
-            DnsEntry::Above
+            DnsEntry::EmptyNonTerminal
         } else {
             DnsEntry::Missing
         }
@@ -134,7 +134,7 @@ impl Registry {
     /// # Errors
     /// The service has no such name; the error gives the reason.
     pub fn dns_name(&self, key: &ServiceKey, length_max: usize) -> Result<String, DnsNameError> {
-        let index = self.listed.dns.as_deref().ok_or(DnsNameError::Namespace)?;
+        let index = self.index.dns.as_deref().ok_or(DnsNameError::Namespace)?;
         index.check_indexable(key).map_err(|unfit| match unfit {
             ExclusionReason::Namespace => DnsNameError::Namespace,
             ExclusionReason::Characters => DnsNameError::Characters,
@@ -147,12 +147,12 @@ impl Registry {
             .into_iter()
             .rev()
             .filter_map(|form| form.service_dns_name(key));
-        let mut why = DnsNameError::Length;
+        let mut reason = DnsNameError::Length;
         for name in names.filter(|name| name.len() <= length_max) {
             let is_reserved = dns::strip_address_suffix(&name).is_some();
             let ports_of = name.strip_prefix(SRV_SERVICE_PREFIX);
             let other = ports_of.and_then(|rest| index.owning_service(rest));
-            why = match other.or_else(|| index.owning_service(&name)) {
+            reason = match other.or_else(|| index.owning_service(&name)) {
                 _ if is_reserved => DnsNameError::Reserved,
                 Some(owner) if owner == key => return Ok(name),
                 Some(owner) if !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()) => {
@@ -161,13 +161,13 @@ impl Registry {
                 _ => DnsNameError::Case,
             };
         }
-        Err(why)
+        Err(reason)
     }
 
     /// Returns the name with group and namespace, if it resolves to this service and has at most `length_max` bytes.
     /// The default group is written as `default-group`, unless that name resolves to another service.
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
-        let index = self.listed.dns.as_deref()?;
+        let index = self.index.dns.as_deref()?;
         let full = NameForm::Full
             .service_dns_name(key)
             .filter(|name| name.len() <= length_max)?;
@@ -188,7 +188,7 @@ impl Registry {
     /// case.
     pub fn dns_shadowing_service(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
-            .listed
+            .index
             .dns
             .as_deref()
             .filter(|index| index.check_indexable(key).is_ok())?;
@@ -204,7 +204,7 @@ impl Registry {
     /// Returns the other services whose names equal this service's name, ignoring case.
     pub fn dns_case_conflicts<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
         let same = self
-            .listed
+            .index
             .dns
             .iter()
             .flat_map(|index| index.services_with_same_name(key));

@@ -2,7 +2,7 @@
 
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
-use super::record::{Body, Owner, Record, RecordKey};
+use super::record::{RecordBody, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
 
@@ -22,21 +22,21 @@ impl Record {
     /// expiry check, in milliseconds.
     pub(super) fn check_delay_ms(&self) -> u64 {
         match &self.body {
-            Body::Live {
+            RecordBody::Live {
                 instance,
                 healthy: true,
             } => instance.heartbeat_timeout_ms().min(instance.delete_timeout_ms()),
-            Body::Live { instance, .. } => instance.delete_timeout_ms(),
-            Body::Tombstone { keep_ms } => *keep_ms,
+            RecordBody::Live { instance, .. } => instance.delete_timeout_ms(),
+            RecordBody::Tombstone { keep_ms } => *keep_ms,
         }
     }
 }
 
 /// What happens to a record whose timer has fired.
 enum ExpiryAction {
-    Later(u64),
+    Reschedule(u64),
     Unhealthy,
-    Gone,
+    Remove,
 }
 
 impl Registry {
@@ -89,8 +89,8 @@ impl Registry {
     fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
         match renewed {
-            true => record.heard_ms.max(self.renewed_ms),
-            false => record.heard_ms,
+            true => record.last_activity_ms.max(self.renewed_ms),
+            false => record.last_activity_ms,
         }
     }
 
@@ -105,7 +105,7 @@ impl Registry {
         let Some(entry) = self.entry(&service, &endpoint) else {
             return;
         };
-        let Some(record) = entry.record(self.me, &Owner::Beats) else {
+        let Some(record) = entry.record(self.local_origin, &Owner::Heartbeats) else {
             return;
         };
         if record.timer_ms != at_ms {
@@ -113,29 +113,29 @@ impl Registry {
         }
         let from_ms = self.deadline_start_ms(entry, record);
         let again_ms = match self.expiry_action(now_ms, from_ms, record) {
-            ExpiryAction::Later(at_ms) => at_ms,
-            ExpiryAction::Gone => return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Beats),
+            ExpiryAction::Reschedule(at_ms) => at_ms,
+            ExpiryAction::Remove => return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Heartbeats),
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
                 if is_bug_enabled(Bug::TimerDrawsStamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }
-                let Body::Live { instance, .. } = body else { return };
+                let RecordBody::Live { instance, .. } = body else { return };
                 let at_ms = from_ms + instance.delete_timeout_ms();
-                let body = Body::Live {
+                let body = RecordBody::Live {
                     instance,
                     healthy: false,
                 };
-                self.write_own_record(now_ms, &service, &endpoint, &Owner::Beats, stamp, body);
+                self.write_own_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
                 at_ms
             }
         };
-        let me = self.me;
+        let me = self.local_origin;
         let entry = self
             .services
             .get_mut(&service)
             .and_then(|service| service.entries.get_mut(&endpoint));
-        if let Some(record) = entry.and_then(|entry| entry.record_mut(me, &Owner::Beats)) {
+        if let Some(record) = entry.and_then(|entry| entry.record_mut(me, &Owner::Heartbeats)) {
             let again_ms = again_ms.min(now_ms + TIMER_MAX_MS);
             record.timer_ms = again_ms;
             let timer = Timer {
@@ -150,22 +150,22 @@ impl Registry {
     fn expiry_action(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
         let due_ms = from_ms + record.check_delay_ms();
         if due_ms > now_ms {
-            return ExpiryAction::Later(due_ms);
+            return ExpiryAction::Reschedule(due_ms);
         }
         match &record.body {
-            Body::Live {
+            RecordBody::Live {
                 instance,
                 healthy: true,
             } if now_ms < from_ms + instance.delete_timeout_ms() => ExpiryAction::Unhealthy,
-            Body::Live { .. } => ExpiryAction::Gone,
-            Body::Tombstone { .. }
+            RecordBody::Live { .. } => ExpiryAction::Remove,
+            RecordBody::Tombstone { .. }
                 if record.revision > self.confirmed_by_all
-                    && now_ms < record.heard_ms + TOMBSTONE_MAX_MS
+                    && now_ms < record.last_activity_ms + TOMBSTONE_MAX_MS
                     && !is_bug_enabled(Bug::TombstoneForgotten) =>
             {
-                ExpiryAction::Later(now_ms + TOMBSTONE_RECHECK_MS)
+                ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)
             }
-            Body::Tombstone { .. } => ExpiryAction::Gone,
+            RecordBody::Tombstone { .. } => ExpiryAction::Remove,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::record::{Body, Owner, Record};
+use super::record::{RecordBody, Owner, Record};
 use super::registry::{Registry, RegistryEvent};
 
 impl Registry {
@@ -15,7 +15,7 @@ impl Registry {
     /// "Failure handling"). Therefore:
     ///
     /// 1. Registrations by other connections to this node are kept. Those connections are probed to confirm that their
-    ///    client is alive ([`RegistryEvent::Covered`]), because an old connection of the same client may be half-open.
+    ///    client is alive ([`RegistryEvent::HiddenByTombstone`]), because an old connection of the same client may be half-open.
     /// 2. A record of another node is kept if it is newer than that of this connection, because the client has moved to
     ///    that node.
     /// 3. Otherwise a tombstone hides the record, whether or not this node has received it. Such a record belongs to an
@@ -29,7 +29,7 @@ impl Registry {
         endpoint: &Endpoint,
     ) {
         let owner = Owner::Connection(Arc::clone(connection));
-        let me = self.me;
+        let me = self.local_origin;
         let records = self
             .entry(service, endpoint)
             .map(|entry| entry.records.as_slice());
@@ -52,14 +52,14 @@ impl Registry {
         let asked = self
             .entry(service, endpoint)
             .map_or_else(Vec::new, |entry| self.own_connections(entry));
-        self.events.extend(asked.into_iter().map(RegistryEvent::Covered));
+        self.events.extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
     }
 
     /// Connections of this node that keep an instance alive.
     pub(super) fn own_connections(&self, entry: &super::service::Entry) -> Vec<Arc<str>> {
-        let own = entry.records.iter().filter(|record| record.origin == self.me);
+        let own = entry.records.iter().filter(|record| record.origin == self.local_origin);
         own.filter_map(|record| match (&record.owner, &record.body) {
-            (Owner::Connection(id), Body::Live { .. }) => Some(Arc::clone(id)),
+            (Owner::Connection(id), RecordBody::Live { .. }) => Some(Arc::clone(id)),
             _ => None,
         })
         .collect()

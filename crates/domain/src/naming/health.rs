@@ -27,7 +27,7 @@ impl Registry {
     pub fn health_details(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthDetails> {
         let seen = self.instance(service, endpoint)?;
         let entry = self.entry(service, endpoint)?;
-        let is_beaten = |record: &&Record| record.origin == self.me && record.owner == Owner::Beats;
+        let is_beaten = |record: &&Record| record.origin == self.local_origin && record.owner == Owner::Heartbeats;
         let beaten = entry
             .winning_record()
             .filter(|_| seen.ephemeral)
@@ -35,7 +35,7 @@ impl Registry {
         Some(HealthDetails {
             healthy: seen.healthy,
             since_ms: entry.health_since_ms.map(NonZeroU64::get),
-            beat_ms: beaten.map(|record| record.heard_ms),
+            beat_ms: beaten.map(|record| record.last_activity_ms),
         })
     }
 
@@ -104,7 +104,7 @@ mod tests {
         let (mut here, mut there) = (registry(1), registry(2));
         let taken = here.register(
             10,
-            &Owner::Beats,
+            &Owner::Heartbeats,
             &service(),
             &endpoint(),
             Instance::default(),
@@ -118,7 +118,7 @@ mod tests {
         };
         assert_eq!(replicate(&here, 12).since_ms, None, "it may be older");
         let beat = here.heartbeat(5_010, &service(), &endpoint(), None);
-        assert!(matches!(beat, HeartbeatResult::Taken { .. }));
+        assert!(matches!(beat, HeartbeatResult::Accepted { .. }));
         let beaten = HealthDetails {
             healthy: true,
             since_ms: Some(10),
@@ -146,7 +146,7 @@ mod tests {
         let instance = |healthy| ReplicatedNamingValue::Instance {
             service: service(),
             endpoint: endpoint(),
-            set: Some(StoredInstance {
+            value: Some(StoredInstance {
                 instance: Arc::default(),
                 healthy,
             }),

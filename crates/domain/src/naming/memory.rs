@@ -4,7 +4,7 @@
 //! `loadtest capacity` compares with the actual process memory.
 
 use super::instance::Instance;
-use super::record::Body;
+use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::Entry;
 
@@ -17,19 +17,19 @@ const METADATA_ENTRY_BYTES: usize = 64;
 
 impl Registry {
     /// Approximate memory of all services and instances, in bytes.
-    pub fn bytes(&self) -> usize {
-        self.listed.entry_bytes + self.services.len() * SERVICE_BYTES
+    pub fn memory_bytes(&self) -> usize {
+        self.index.entry_bytes + self.services.len() * SERVICE_BYTES
     }
 
     /// Sets the memory limit of the registry. Nothing is evicted if usage exceeds it.
-    pub fn set_bytes_max(&mut self, bytes_max: usize) {
+    pub fn set_memory_limit(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
     }
 
     /// Returns how many more records without metadata this node may write: the memory limit applies, but the
     /// node may always own at least `own_min` records.
     pub fn remaining_capacity(&self, own_min: usize) -> usize {
-        let by_memory = self.bytes_max.saturating_sub(self.bytes()) / RECORD_BYTES;
+        let by_memory = self.bytes_max.saturating_sub(self.memory_bytes()) / RECORD_BYTES;
         by_memory.max(own_min.saturating_sub(self.own_record_count()))
     }
 
@@ -41,10 +41,10 @@ impl Registry {
 
 impl Entry {
     /// Approximate memory usage of this entry, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         let records = self.records.iter().map(|record| match &record.body {
-            Body::Live { instance, .. } => instance_memory_bytes(instance),
-            Body::Tombstone { .. } => RECORD_BYTES,
+            RecordBody::Live { instance, .. } => instance_memory_bytes(instance),
+            RecordBody::Tombstone { .. } => RECORD_BYTES,
         });
         let others = self.persistent.iter().chain(self.copy.as_deref());
         records

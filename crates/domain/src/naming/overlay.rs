@@ -126,7 +126,7 @@ pub struct OverridePatch {
     /// Expiry of the `enabled` override, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
     /// The patch applies only if the current override has expired by this Unix time in milliseconds.
-    pub over_ms: Option<i64>,
+    pub if_expired_by_ms: Option<i64>,
     /// The change to the metadata.
     pub metadata: MetadataPatch,
 }

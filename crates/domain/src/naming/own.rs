@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::bucket_index;
 use super::expiry::TIMER_MAX_MS;
-use super::record::{Body, Owner, Record, RecordKey};
+use super::record::{RecordBody, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
 use super::stamp::Stamp;
@@ -43,7 +43,7 @@ impl Registry {
         };
         if entries.len() < kept.len() {
             let is_kept = |record: &Record| {
-                record.origin == self.me
+                record.origin == self.local_origin
                     && matches!(&record.owner, Owner::Connection(id) if **id == *connection)
             };
             let entries = entries.iter();
@@ -69,9 +69,9 @@ impl Registry {
         endpoint: &Endpoint,
         owner: &Owner,
         stamp: Stamp,
-        body: Body,
+        body: RecordBody,
     ) {
-        let me = self.me;
+        let me = self.local_origin;
         let (key, started) = (service, self.clocks.lists.now(now_ms));
         let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
@@ -90,8 +90,8 @@ impl Registry {
             .changes
             .record_write(id, before.map(|record| record.revision));
         // If the stamp is unchanged, a timer caused this write, so it does not count as client activity.
-        let heard_ms = match before {
-            Some(record) if record.stamp == stamp => record.heard_ms,
+        let last_activity_ms = match before {
+            Some(record) if record.stamp == stamp => record.last_activity_ms,
             _ => now_ms,
         };
         let mut record = Record {
@@ -101,28 +101,28 @@ impl Registry {
             stamp,
             revision,
             body,
-            heard_ms,
+            last_activity_ms,
             timer_ms: before.map_or(u64::MAX, |record| record.timer_ms),
         };
         self.tombstones += usize::from(!record.is_live());
         let bucket = bucket_index(key);
         if let Some(before) = before {
             self.tombstones -= usize::from(!before.is_live());
-            self.digest.toggle(bucket, before.digest(key, endpoint));
+            self.digest.toggle_record(bucket, before.digest(key, endpoint));
         }
-        self.digest.toggle(bucket, record.digest(key, endpoint));
+        self.digest.toggle_record(bucket, record.digest(key, endpoint));
         match owner {
-            Owner::Beats => arm_timer(&mut self.timers, now_ms, &mut record),
+            Owner::Heartbeats => arm_timer(&mut self.timers, now_ms, &mut record),
             Owner::Connection(connection) => match self.connections.get_mut(connection) {
                 Some(kept) => drop(kept.insert(id)),
                 None => drop(self.connections.insert(connection.clone(), BTreeSet::from([id]))),
             },
         }
         let mut shown = ViewUpdater {
-            listed: &mut self.listed,
+            index: &mut self.index,
             events: &mut self.events,
             clock: &mut self.clocks.lists,
-            restamped: (!self.is_alone).then_some(&mut self.restamped),
+            restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.edit_entry(now_ms, service, endpoint, stamp, |entry| {
             entry.upsert_record(record)
@@ -144,7 +144,7 @@ impl Registry {
         self.tombstones -= usize::from(!record.is_live());
         let bucket = bucket_index(service);
         if !is_bug_enabled(Bug::RemovedStaysInDigest) {
-            self.digest.toggle(bucket, record.digest(service, endpoint));
+            self.digest.toggle_record(bucket, record.digest(service, endpoint));
         }
         if let Some(key) = self.own.remove(record.id) {
             self.changes.record_removal(key, record.revision);
@@ -154,7 +154,7 @@ impl Registry {
         {
             kept.remove(&record.id);
         }
-        let me = self.me;
+        let me = self.local_origin;
         self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
             entry.records.retain(|record| {
                 record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
@@ -165,7 +165,7 @@ impl Registry {
 
 /// Sets a timer for the record's next deadline, unless an earlier one is set already.
 fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
-    let at_ms = (record.heard_ms + record.check_delay_ms()).min(now_ms + TIMER_MAX_MS);
+    let at_ms = (record.last_activity_ms + record.check_delay_ms()).min(now_ms + TIMER_MAX_MS);
     if at_ms < record.timer_ms {
         record.timer_ms = at_ms;
         let record = record.id;

@@ -33,7 +33,7 @@ pub(super) struct OwnRecordKeys {
     blocks: Vec<Block>,
     /// Blocks that are not full. The lowest block is filled first, so that higher blocks become empty after a
     /// burst.
-    with_room: BTreeSet<usize>,
+    non_full_blocks: BTreeSet<usize>,
     len: usize,
 }
 
@@ -53,8 +53,8 @@ impl Block {
 
 impl OwnRecordKeys {
     pub(super) fn add(&mut self, key: RecordKey) -> RecordId {
-        let number = self.with_room.first().copied().unwrap_or_else(|| {
-            self.with_room.insert(self.blocks.len());
+        let number = self.non_full_blocks.first().copied().unwrap_or_else(|| {
+            self.non_full_blocks.insert(self.blocks.len());
             self.blocks.push(Block::default());
             self.blocks.len() - 1
         });
@@ -68,7 +68,7 @@ impl OwnRecordKeys {
         });
         block.slots[id.slot()] = Some(key);
         if block.len() == KEYS_PER_BLOCK {
-            self.with_room.remove(&number);
+            self.non_full_blocks.remove(&number);
         }
         self.len += 1;
         id
@@ -81,7 +81,7 @@ impl OwnRecordKeys {
         if block.len() == 0 {
             *block = Block::default();
         }
-        self.with_room.insert(id.block());
+        self.non_full_blocks.insert(id.block());
         self.len -= 1;
         Some(key)
     }
@@ -118,7 +118,7 @@ mod tests {
         RecordKey {
             service: ServiceKey::new(&NamespaceId::default(), "g", "s"),
             endpoint: Endpoint::new("10.0.0.1", port, ""),
-            owner: Owner::Beats,
+            owner: Owner::Heartbeats,
         }
     }
 

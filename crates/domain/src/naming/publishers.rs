@@ -11,7 +11,7 @@ use crate::model::{Endpoint, ServiceKey};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Publisher {
     /// An HTTP client that sends heartbeats to any node.
-    Beats,
+    Heartbeats,
     /// A gRPC connection to any node, identified by its ID.
     Connection(Arc<str>),
     /// The instance is persistent, and is stored in the replicated state.
@@ -23,7 +23,7 @@ impl Registry {
     /// registrations. An instance has several publishers while its client moves from one connection to another.
     pub fn publishers(&self, service: &ServiceKey) -> impl Iterator<Item = (&Endpoint, Publisher, Stamp)> {
         let found = self.services.get(service);
-        let content = found.map(|service| service.content).unwrap_or_default();
+        let content = found.map(|service| service.content_stamp).unwrap_or_default();
         let entries = found.into_iter().flat_map(|service| &service.entries);
         entries.flat_map(move |(endpoint, entry)| {
             // Skip instances that are hidden by a tombstone.
@@ -33,7 +33,7 @@ impl Registry {
                 .iter()
                 .filter(move |record| lives && record.is_live());
             let clients = records.map(|record| match &record.owner {
-                Owner::Beats => (Publisher::Beats, record.stamp),
+                Owner::Heartbeats => (Publisher::Heartbeats, record.stamp),
                 Owner::Connection(id) => (Publisher::Connection(Arc::clone(id)), record.stamp),
             });
             let kept = entry
@@ -60,7 +60,7 @@ mod tests {
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
         let connection = Owner::Connection("1_a_2".into());
-        for owner in [&Owner::Beats, &connection] {
+        for owner in [&Owner::Heartbeats, &connection] {
             let output = Instance::default();
             let taken = registry.register(0, owner, &service, &endpoint, output, true);
             assert_eq!(taken, Ok(()));
@@ -71,7 +71,7 @@ mod tests {
             all.sort();
             all
         };
-        let both = vec![Publisher::Beats, Publisher::Connection("1_a_2".into())];
+        let both = vec![Publisher::Heartbeats, Publisher::Connection("1_a_2".into())];
         assert_eq!(told(&registry), both);
         registry.deregister(1, &service, &endpoint);
         assert_eq!(told(&registry), vec![]);

@@ -26,7 +26,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
-use super::record::{Body, Origin, Owner, Record};
+use super::record::{RecordBody, Origin, Owner, Record};
 use super::registry::Registry;
 use super::service::Entry;
 use super::stamp::Stamp;
@@ -65,11 +65,11 @@ pub(super) struct ReconnectTracker {
     addresses: HashMap<Box<str>, ReconnectWindow>,
     /// Total number of connections so far. If it has changed since the records of a lost node were scanned, they must
     /// be scanned again.
-    arrivals: u64,
+    connect_count: u64,
     /// Connections of lost nodes whose records this node has adopted.
-    kept: HashMap<Arc<str>, AdoptedConnection>,
+    adopted: HashMap<Arc<str>, AdoptedConnection>,
     /// Closed connections of this node whose records are retained.
-    held: HashSet<Arc<str>>,
+    retained: HashSet<Arc<str>>,
     /// Progress of the scan through the records of each lost node.
     scans: HashMap<Origin, AdoptionScan>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
@@ -100,8 +100,8 @@ struct AdoptedConnection {
 #[derive(Debug)]
 struct AdoptionScan {
     bucket: usize,
-    /// Value of [`ReconnectTracker::arrivals`] when the scan started.
-    arrivals: u64,
+    /// Value of [`ReconnectTracker::connect_count`] when the scan started.
+    connect_count: u64,
 }
 
 /// Extracts the address from a connection ID.
@@ -116,18 +116,18 @@ impl Registry {
         let Some(address) = address_from_connection_id(connection) else {
             return;
         };
-        self.returning.arrivals += 1;
+        self.reconnecting.connect_count += 1;
         let until_ms = now_ms + RECONNECT_WINDOW_MS;
         let known = ReconnectWindow {
             connected_ms: now_ms,
             until_ms,
         };
-        self.returning.addresses.insert(address.into(), known);
+        self.reconnecting.addresses.insert(address.into(), known);
     }
 
     /// Records that a client has subscribed to a service or registered an instance.
     pub fn on_client_restoring(&mut self, now_ms: u64, connection: &str) {
-        let addresses = &mut self.returning.addresses;
+        let addresses = &mut self.reconnecting.addresses;
         if let Some(known) =
             address_from_connection_id(connection).and_then(|address| addresses.get_mut(address))
         {
@@ -137,7 +137,7 @@ impl Registry {
 
     /// Returns the number of connections whose instances this node keeps for reconnecting clients.
     pub fn adopted_connection_count(&self) -> usize {
-        self.returning.kept.len() + self.returning.held.len()
+        self.reconnecting.adopted.len() + self.reconnecting.retained.len()
     }
 
     /// Retains the instances of a closed connection until each is registered again or
@@ -151,7 +151,7 @@ impl Registry {
             .take(ADOPTION_BATCH_SIZE)
             .filter_map(|id| self.own.get(*id));
         let keys: Vec<_> = keys.cloned().collect();
-        self.returning.held.insert(Arc::clone(connection));
+        self.reconnecting.retained.insert(Arc::clone(connection));
         // The client may have re-registered before its old connection was detected as closed.
         for key in keys {
             self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
@@ -162,7 +162,7 @@ impl Registry {
     pub fn release_retained_batch(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
         let has_more = self.disconnect_incrementally(now_ms, connection, ADOPTION_BATCH_SIZE);
         if !has_more {
-            self.returning.held.remove(connection);
+            self.reconnecting.retained.remove(connection);
         }
         has_more
     }
@@ -171,7 +171,7 @@ impl Registry {
     pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
         winner.is_some_and(
-            |record| matches!(&record.owner, Owner::Connection(id) if self.returning.held.contains(id)),
+            |record| matches!(&record.owner, Owner::Connection(id) if self.reconnecting.retained.contains(id)),
         )
     }
 
@@ -182,14 +182,14 @@ impl Registry {
         if is_bug_enabled(Bug::NothingTakenOver) {
             return;
         }
-        let arrivals = self.returning.arrivals;
-        let first = AdoptionScan { bucket: 0, arrivals };
-        let scan = self.returning.scans.entry(lost).or_insert(first);
+        let connect_count = self.reconnecting.connect_count;
+        let first = AdoptionScan { bucket: 0, connect_count };
+        let scan = self.reconnecting.scans.entry(lost).or_insert(first);
         if scan.bucket == BUCKET_COUNT {
-            if scan.arrivals == arrivals {
+            if scan.connect_count == connect_count {
                 return;
             }
-            *scan = AdoptionScan { bucket: 0, arrivals };
+            *scan = AdoptionScan { bucket: 0, connect_count };
         }
         let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
         while bucket < BUCKET_COUNT && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
@@ -204,7 +204,7 @@ impl Registry {
             }
             bucket += 1;
         }
-        if let Some(scan) = self.returning.scans.get_mut(&lost) {
+        if let Some(scan) = self.reconnecting.scans.get_mut(&lost) {
             scan.bucket = bucket;
         }
         let room = self.remaining_capacity(OWN_RECORDS_MAX);
@@ -212,7 +212,7 @@ impl Registry {
             if let Owner::Connection(id) = &record.owner {
                 let until_ms = now_ms + ADOPTION_MAX_MS;
                 let kept = AdoptedConnection { lost, until_ms };
-                self.returning.kept.entry(Arc::clone(id)).or_insert(kept);
+                self.reconnecting.adopted.entry(Arc::clone(id)).or_insert(kept);
             }
             self.write_own_record(
                 now_ms,
@@ -227,7 +227,7 @@ impl Registry {
 
     /// Records that an unreachable node has recovered and will resend the records of its clients.
     pub fn on_node_recovered(&mut self, now_ms: u64, origin: Origin) {
-        let kept = self.returning.kept.values_mut();
+        let kept = self.reconnecting.adopted.values_mut();
         for kept in kept.filter(|kept| kept.lost == origin) {
             kept.until_ms = kept.until_ms.min(now_ms + RECOVERY_RESYNC_MS);
         }
@@ -242,35 +242,35 @@ impl Registry {
         entry: &'a Entry,
     ) -> Option<&'a Record> {
         let record = entry.winning_record().filter(|record| record.origin == lost)?;
-        let (Owner::Connection(id), Body::Live { .. }) = (&record.owner, &record.body) else {
+        let (Owner::Connection(id), RecordBody::Live { .. }) = (&record.owner, &record.body) else {
             return None;
         };
-        let address = self.returning.addresses.get(address_from_connection_id(id)?)?;
+        let address = self.reconnecting.addresses.get(address_from_connection_id(id)?)?;
         let comes_back = address.until_ms > now_ms && address.connected_ms + EARLY_RECONNECT_MS >= heard_ms;
-        let is_new = entry.record(self.me, &record.owner).is_none();
+        let is_new = entry.record(self.local_origin, &record.owner).is_none();
         (comes_back && is_new).then_some(record)
     }
 
     /// Drops adopted records whose clients have re-registered or are no longer reconnecting.
     pub(super) fn expire_adopted_records(&mut self, now_ms: u64) {
-        if now_ms < self.returning.swept_ms + SWEEP_INTERVAL_MS {
+        if now_ms < self.reconnecting.swept_ms + SWEEP_INTERVAL_MS {
             return;
         }
-        self.returning.swept_ms = now_ms;
+        self.reconnecting.swept_ms = now_ms;
         self.drop_superseded_records(now_ms);
         let ReconnectTracker {
             addresses,
-            kept,
+            adopted,
             scans,
             ..
-        } = &mut self.returning;
+        } = &mut self.reconnecting;
         addresses.retain(|_, address| address.until_ms > now_ms);
-        scans.retain(|lost, _| self.copies.contains_key(lost));
+        scans.retain(|lost, _| self.replicas.contains_key(lost));
         let is_over = |id: &str, until_ms: u64| {
             until_ms <= now_ms
                 || address_from_connection_id(id).is_none_or(|address| !addresses.contains_key(address))
         };
-        let over = kept.iter().filter(|(id, kept)| is_over(id, kept.until_ms));
+        let over = adopted.iter().filter(|(id, adopted)| is_over(id, adopted.until_ms));
         let over: Vec<Arc<str>> = over
             .map(|(id, _)| Arc::clone(id))
             .take(ADOPTION_BATCH_SIZE)
@@ -279,7 +279,7 @@ impl Registry {
             if self.disconnect_incrementally(now_ms, &id, ADOPTION_BATCH_SIZE) {
                 return;
             }
-            self.returning.kept.remove(&id);
+            self.reconnecting.adopted.remove(&id);
         }
     }
 
@@ -288,7 +288,7 @@ impl Registry {
         let Owner::Connection(id) = &record.owner else {
             return false;
         };
-        record.origin == self.me && (self.returning.kept.contains_key(id) || self.returning.held.contains(id))
+        record.origin == self.local_origin && (self.reconnecting.adopted.contains_key(id) || self.reconnecting.retained.contains(id))
     }
 
     /// Drops a retained record after any node has reported a newer record of the instance.
@@ -298,7 +298,7 @@ impl Registry {
         service: &ServiceKey,
         endpoint: &Endpoint,
     ) {
-        if self.returning.kept.is_empty() && self.returning.held.is_empty() {
+        if self.reconnecting.adopted.is_empty() && self.reconnecting.retained.is_empty() {
             return;
         }
         let (old, is_ours) = self.superseded_record_owners(service, endpoint);
@@ -310,13 +310,13 @@ impl Registry {
         } else if !old.is_empty() {
             let place = (service.clone(), endpoint.clone());
             let due_ms = now_ms + SUPERSEDED_GRACE_MS;
-            self.returning.superseded.entry(place).or_insert(due_ms);
+            self.reconnecting.superseded.entry(place).or_insert(due_ms);
         }
     }
 
     fn drop_superseded_records(&mut self, now_ms: u64) {
         let due = self
-            .returning
+            .reconnecting
             .superseded
             .extract_if(|_, due_ms| *due_ms <= now_ms);
         let due: Vec<_> = due.take(ADOPTION_BATCH_SIZE).map(|(place, _)| place).collect();
@@ -334,7 +334,7 @@ impl Registry {
             return (Vec::new(), false);
         };
         let newest: Stamp = entry.highest_stamp();
-        let is_ours = |record: &Record| record.stamp == newest && record.origin == self.me;
+        let is_ours = |record: &Record| record.stamp == newest && record.origin == self.local_origin;
         let kept = entry.records.iter().filter(|record| self.is_retained(record));
         let old = kept.filter(|record| record.stamp < newest);
         let owners = old.map(|record| record.owner.clone()).collect();

@@ -30,7 +30,7 @@ pub struct Revision(pub u64);
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Owner {
     /// Heartbeats over HTTP. Tombstones also have this owner.
-    Beats,
+    Heartbeats,
     /// A gRPC connection to the origin, identified by its ID. The record is removed when the connection closes.
     Connection(Arc<str>),
 }
@@ -48,7 +48,7 @@ pub struct RecordKey {
 
 /// Content of a record.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Body {
+pub enum RecordBody {
     /// The instance is registered.
     Live {
         /// The settings that the client registered.
@@ -80,9 +80,9 @@ pub struct Record {
     /// Revision of the last change to the record, regardless of its cause.
     pub revision: Revision,
     /// The registration or tombstone.
-    pub body: Body,
+    pub body: RecordBody,
     /// Monotonic time at which this node saw the last client activity or received the tombstone, in milliseconds.
-    pub heard_ms: u64,
+    pub last_activity_ms: u64,
     /// For a record owned by this node, the monotonic time at which its current timer fires, in milliseconds. Timers
     /// that fire at other times are stale.
     pub timer_ms: u64,
@@ -91,7 +91,7 @@ pub struct Record {
 impl Record {
     /// True unless the record is a tombstone.
     pub fn is_live(&self) -> bool {
-        matches!(self.body, Body::Live { .. })
+        matches!(self.body, RecordBody::Live { .. })
     }
 
     /// Returns the key that orders the records of one instance; the highest wins. The order is the same on every node.
@@ -113,21 +113,21 @@ impl Record {
         text(&endpoint.ip);
         text(&endpoint.cluster);
         match &self.owner {
-            Owner::Beats => text(""),
+            Owner::Heartbeats => text(""),
             Owner::Connection(id) => text(id),
         }
-        if let Body::Live { instance, .. } = &self.body {
+        if let RecordBody::Live { instance, .. } = &self.body {
             for (name, value) in instance.metadata.iter() {
                 text(name);
                 text(value);
             }
         }
         let (flags, number) = match &self.body {
-            Body::Live { instance, healthy } => (
+            RecordBody::Live { instance, healthy } => (
                 1 | u64::from(*healthy) << 1 | u64::from(instance.enabled) << 2,
                 instance.weight.to_bits(),
             ),
-            Body::Tombstone { keep_ms } => (0, *keep_ms),
+            RecordBody::Tombstone { keep_ms } => (0, *keep_ms),
         };
         let numbers = [
             u64::from(endpoint.port),
@@ -160,7 +160,7 @@ mod tests {
             stamp: Stamp(3),
             revision: Revision(4),
             body,
-            heard_ms: 5,
+            last_activity_ms: 5,
             timer_ms: 6,
         };
         let instance = Arc::new(Instance {
@@ -168,12 +168,12 @@ mod tests {
             enabled: true,
             metadata: [("a", "x".repeat(400))].into_iter().collect(),
         });
-        let live = Body::Live {
+        let live = RecordBody::Live {
             instance,
             healthy: true,
         };
         let live = record(Owner::Connection("17_1.2.3.4_5".into()), live);
-        let tombstone = record(Owner::Beats, Body::Tombstone { keep_ms: 7 });
+        let tombstone = record(Owner::Heartbeats, RecordBody::Tombstone { keep_ms: 7 });
         let digests = [live, tombstone].map(|record| record.digest(&service, &endpoint));
         assert_eq!(digests, EXPECTED_DIGESTS);
     }

@@ -17,7 +17,7 @@ use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
 use super::own_keys::{OwnRecordKeys, RecordId};
 use super::reconnecting::ReconnectTracker;
-use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
+use super::record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
@@ -59,7 +59,7 @@ pub enum RegistryEvent {
     Replaced(ServiceKey),
     /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
     /// that it is alive, [`Registry::reregister_hidden_instances`] registers the instance again.
-    Covered(Arc<str>),
+    HiddenByTombstone(Arc<str>),
 }
 
 /// The kind of instances in a service.
@@ -104,7 +104,7 @@ pub(super) struct Timer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeartbeatResult {
     /// The instance is registered.
-    Taken {
+    Accepted {
         /// The heartbeat interval to return to the client, in milliseconds.
         interval_ms: u64,
     },
@@ -116,24 +116,24 @@ pub enum HeartbeatResult {
 /// milliseconds, which must never decrease.
 #[derive(Debug)]
 pub struct Registry {
-    pub(super) me: Origin,
+    pub(super) local_origin: Origin,
     pub(super) clocks: Clocks,
     pub(super) services: ServiceTable,
     /// Services that appear in lists.
-    pub(super) listed: listed::ServiceIndex,
+    pub(super) index: listed::ServiceIndex,
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
     /// Keys of this node's records.
     pub(super) own: OwnRecordKeys,
     pub(super) changes: RecordChangelog,
     pub(super) digest: Digest,
-    pub(super) copies: BTreeMap<Origin, ReplicaState>,
+    pub(super) replicas: BTreeMap<Origin, ReplicaState>,
     pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
     /// Services whose stamps (logical timestamps) must be sent to peers; see [`Registry::take_changed_stamps`].
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
-    pub(super) is_alone: bool,
+    pub(super) is_single_node: bool,
     /// Every member has acknowledged the changes of this node up to this revision.
     pub(super) confirmed_by_all: Revision,
     /// Number of tombstones written by this node.
@@ -141,8 +141,8 @@ pub struct Registry {
     /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_deadlines`].
     pub(super) renewed_ms: u64,
     /// Clients of lost nodes that are reconnecting.
-    pub(super) returning: ReconnectTracker,
-    /// Memory limit in bytes; see [`Registry::set_bytes_max`].
+    pub(super) reconnecting: ReconnectTracker,
+    /// Memory limit in bytes; see [`Registry::set_memory_limit`].
     pub(super) bytes_max: usize,
 }
 
@@ -155,7 +155,7 @@ pub struct Registration {
     pub healthy: bool,
     /// The highest stamp of the instance known to the forwarding node. The new record must rank above it, because that
     /// node may know of a deregistration that has not reached this node.
-    pub above: Stamp,
+    pub highest_known_stamp: Stamp,
 }
 
 impl Registration {
@@ -164,32 +164,32 @@ impl Registration {
         Registration {
             instance,
             healthy,
-            above: Stamp::default(),
+            highest_known_stamp: Stamp::default(),
         }
     }
 }
 
 impl Registry {
     /// An empty registry.
-    pub fn new(me: Origin, clocks: impl Into<Clocks>) -> Registry {
+    pub fn new(local_origin: Origin, clocks: impl Into<Clocks>) -> Registry {
         Registry {
-            me,
+            local_origin,
             clocks: clocks.into(),
             services: ServiceTable::default(),
-            listed: listed::ServiceIndex::default(),
+            index: listed::ServiceIndex::default(),
             connections: HashMap::default(),
             own: OwnRecordKeys::default(),
             changes: RecordChangelog::default(),
             digest: Digest::default(),
-            copies: BTreeMap::new(),
+            replicas: BTreeMap::new(),
             timers: TimerWheel::default(),
             events: Vec::new(),
             restamped: Vec::new(),
-            is_alone: false,
+            is_single_node: false,
             confirmed_by_all: Revision::default(),
             tombstones: 0,
             renewed_ms: 0,
-            returning: ReconnectTracker::default(),
+            reconnecting: ReconnectTracker::default(),
             bytes_max: 0,
         }
     }
@@ -197,7 +197,7 @@ impl Registry {
     /// Sets whether this is the only node. Other nodes may have older records of an instance that this node
     /// deregisters, so a multi-node cluster must keep tombstones longer.
     pub fn set_single_node(&mut self, is_alone: bool) {
-        self.is_alone = is_alone;
+        self.is_single_node = is_alone;
     }
 
     /// Drains the events since the last call, in order.
@@ -256,24 +256,24 @@ impl Registry {
         Registration {
             instance,
             healthy,
-            above,
+            highest_known_stamp,
         }: Registration,
     ) {
-        let body = Body::Live {
+        let body = RecordBody::Live {
             instance: Arc::new(instance),
             healthy,
         };
         let entry = self.entry(service, endpoint);
         let highest = entry.map(Entry::highest_stamp).unwrap_or_default();
-        let wins = |record: &&Record| record.origin == self.me && record.owner == *owner;
+        let wins = |record: &&Record| record.origin == self.local_origin && record.owner == *owner;
         let winner = entry.and_then(Entry::winning_record).filter(wins);
-        if winner.is_some_and(|record| record.body == body && record.stamp >= above) {
+        if winner.is_some_and(|record| record.body == body && record.stamp >= highest_known_stamp) {
             // The registration is unchanged, so only update the time of the last activity.
             return self.record_activity(now_ms, service, endpoint, owner);
         }
         self.clocks
             .records
-            .observe(now_ms, Stamp(above.0.saturating_add(1)));
+            .observe(now_ms, Stamp(highest_known_stamp.0.saturating_add(1)));
         let stamp = self.clocks.records.next_stamp(now_ms, highest);
         self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
     }
@@ -309,12 +309,12 @@ impl Registry {
     /// Deregisters an instance and hides its records on other nodes. Returns false if this node does not know the
     /// instance. A tombstone is written even then, because another node may know it.
     pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let me = self.me;
+        let me = self.local_origin;
         let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
         let own = records
             .into_iter()
             .flatten()
-            .filter(|record| record.is_live() && record.origin == me && record.owner != Owner::Beats);
+            .filter(|record| record.is_live() && record.origin == me && record.owner != Owner::Heartbeats);
         let own: Vec<Owner> = own.map(|record| record.owner.clone()).collect();
         let known = self.write_tombstone(now_ms, service, endpoint);
         for owner in own {
@@ -335,25 +335,25 @@ impl Registry {
             return false;
         }
         let longest = live.iter().filter_map(|record| match &record.body {
-            Body::Live { instance, .. } => Some(instance.delete_timeout_ms()),
-            Body::Tombstone { .. } => None,
+            RecordBody::Live { instance, .. } => Some(instance.delete_timeout_ms()),
+            RecordBody::Tombstone { .. } => None,
         });
         let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_EXTRA_MS;
         // On a single node, the tombstone only has to block heartbeats that are already in flight.
-        let keep_ms = match self.is_alone {
+        let keep_ms = match self.is_single_node {
             true => HEARTBEAT_HOLDOFF_MS,
             false => keep_ms.min(TOMBSTONE_MAX_MS),
         };
         if is_bug_enabled(Bug::NoTombstone) {
-            self.remove_own_record(now_ms, service, endpoint, &Owner::Beats);
+            self.remove_own_record(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
             let keep_ms = if is_bug_enabled(Bug::TombstoneForgotten) {
                 2_000
             } else {
                 keep_ms
             };
-            let tombstone = Body::Tombstone { keep_ms };
-            self.write_winning_record(now_ms, service, endpoint, &Owner::Beats, tombstone);
+            let tombstone = RecordBody::Tombstone { keep_ms };
+            self.write_winning_record(now_ms, service, endpoint, &Owner::Heartbeats, tombstone);
         }
         known
     }
@@ -371,22 +371,22 @@ impl Registry {
             Some(Record {
                 origin,
                 owner,
-                body: Body::Live { instance, healthy },
+                body: RecordBody::Live { instance, healthy },
                 ..
             }) => {
-                let own = *origin == self.me && *owner == Owner::Beats;
+                let own = *origin == self.local_origin && *owner == Owner::Heartbeats;
                 let below = is_bug_enabled(Bug::BeatStaysBelow)
-                    && self.own_record(service, endpoint, &Owner::Beats).is_some();
+                    && self.own_record(service, endpoint, &Owner::Heartbeats).is_some();
                 let fresh = (own || below) && (*healthy || is_bug_enabled(Bug::NoRevival));
                 (Arc::clone(instance), fresh)
             }
             Some(Record {
-                body: Body::Tombstone { .. },
-                heard_ms,
+                body: RecordBody::Tombstone { .. },
+                last_activity_ms,
                 ..
             }) => match full {
                 None => return HeartbeatResult::Unknown,
-                Some(instance) if now_ms < heard_ms + HEARTBEAT_HOLDOFF_MS => {
+                Some(instance) if now_ms < last_activity_ms + HEARTBEAT_HOLDOFF_MS => {
                     return accepted_heartbeat(&instance);
                 }
                 Some(instance) => (Arc::new(instance), false),
@@ -396,17 +396,17 @@ impl Registry {
                 Some(instance) => (Arc::new(instance), false),
             },
         };
-        let answer = accepted_heartbeat(&instance);
+        let response = accepted_heartbeat(&instance);
         if fresh {
-            self.record_activity(now_ms, service, endpoint, &Owner::Beats);
+            self.record_activity(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
-            let body = Body::Live {
+            let body = RecordBody::Live {
                 instance,
                 healthy: true,
             };
-            self.write_winning_record(now_ms, service, endpoint, &Owner::Beats, body);
+            self.write_winning_record(now_ms, service, endpoint, &Owner::Heartbeats, body);
         }
-        answer
+        response
     }
 
     /// Removes all instances that a closed connection had registered.
@@ -460,7 +460,7 @@ impl Registry {
 }
 
 fn accepted_heartbeat(instance: &Instance) -> HeartbeatResult {
-    HeartbeatResult::Taken {
+    HeartbeatResult::Accepted {
         interval_ms: instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS),
     }
 }

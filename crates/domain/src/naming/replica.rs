@@ -13,7 +13,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
 use super::own_keys::RecordId;
-use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
+use super::record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
 use super::stamp::Stamp;
@@ -41,7 +41,7 @@ pub enum DropProgress {
     /// Records remain; call again soon.
     More,
     /// Only tombstones that still hide a record remain; call again later.
-    Covering,
+    TombstonesRemain,
 }
 
 /// After removing this many records, a call stops at the end of the current bucket. Each record takes about 3 µs.
@@ -55,7 +55,7 @@ pub struct Delta {
     /// Revision of the change.
     pub revision: Revision,
     /// The new content; `None` if the record was removed.
-    pub written: Option<(Stamp, Body)>,
+    pub written: Option<(Stamp, RecordBody)>,
     /// The sender's stamp (logical timestamp) of the service. The receiver raises its own stamp to at least this value.
     pub service_stamp: Stamp,
 }
@@ -90,7 +90,7 @@ pub enum BatchRejected {
 impl Registry {
     /// Returns the origin of this node.
     pub fn local_origin(&self) -> Origin {
-        self.me
+        self.local_origin
     }
 
     /// Revision of this node's newest change.
@@ -113,8 +113,8 @@ impl Registry {
                 break;
             }
             let delta = match change {
-                RecordChange::Gone(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
-                RecordChange::Gone(key) => self.delta((**key).clone(), revision, None),
+                RecordChange::Removed(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
+                RecordChange::Removed(key) => self.delta((**key).clone(), revision, None),
                 RecordChange::Written(id) => match self.own.get(*id) {
                     Some(key) => self.own_delta(key, revision),
                     None => continue,
@@ -126,7 +126,7 @@ impl Registry {
             }
         }
         Some(Batch {
-            origin: self.me,
+            origin: self.local_origin,
             from: known,
             through,
             deltas,
@@ -147,7 +147,7 @@ impl Registry {
             }
         }
         Batch {
-            origin: self.me,
+            origin: self.local_origin,
             from,
             through,
             deltas,
@@ -158,7 +158,7 @@ impl Registry {
     fn own_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
-        let record = entry.and_then(|entry| entry.record(self.me, &key.owner));
+        let record = entry.and_then(|entry| entry.record(self.local_origin, &key.owner));
         record_to_delta(key.clone(), revision, service, record)
     }
 
@@ -168,38 +168,38 @@ impl Registry {
     }
 
     /// Returns the revision up to which this node has all changes of an origin.
-    pub fn complete_revision(&self, origin: Origin) -> Revision {
-        if origin == self.me {
+    pub fn contiguous_revision(&self, origin: Origin) -> Revision {
+        if origin == self.local_origin {
             return self.changes.newest_revision();
         }
-        let copies = self.copies.get(&origin);
+        let copies = self.replicas.get(&origin);
         copies.map(|copies| copies.floor).unwrap_or_default()
     }
 
     /// Returns the newest known revision of an origin, even if earlier ones are missing. Never below
-    /// [`Registry::complete_revision`].
+    /// [`Registry::contiguous_revision`].
     pub fn newest_origin_revision(&self, origin: Origin) -> Revision {
         let copies = self
-            .copies
+            .replicas
             .get(&origin)
             .filter(|copies| copies.dropping.is_none());
         let newest = copies.map(|copies| copies.newest).unwrap_or_default();
-        newest.max(self.complete_revision(origin))
+        newest.max(self.contiguous_revision(origin))
     }
 
     /// Returns the other origins whose records this node replicates, each with the revision up to which all its changes
     /// are known, and its record count.
     pub fn origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
-        let copies = self.copies.iter();
+        let copies = self.replicas.iter();
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
     }
 
-    /// Digest of the records of an origin as of [`Registry::complete_revision`].
+    /// Digest of the records of an origin as of [`Registry::contiguous_revision`].
     pub fn origin_digest(&self, origin: Origin) -> Option<&Digest> {
-        if origin == self.me {
+        if origin == self.local_origin {
             return Some(&self.digest);
         }
-        Some(&self.copies.get(&origin)?.digest)
+        Some(&self.replicas.get(&origin)?.digest)
     }
 
     /// Applies changes of another node.
@@ -208,7 +208,7 @@ impl Registry {
     /// See [`BatchRejected`]; nothing is changed.
     pub fn apply_batch(&mut self, now_ms: u64, batch: Batch) -> Result<Revision, BatchRejected> {
         self.check_remote_origin(batch.origin)?;
-        let floor = self.complete_revision(batch.origin);
+        let floor = self.contiguous_revision(batch.origin);
         if batch.from > floor {
             return Err(BatchRejected::Gap { floor });
         }
@@ -217,7 +217,7 @@ impl Registry {
                 change > known.unwrap_or(floor)
             });
         }
-        let copies = self.copies.entry(batch.origin).or_default();
+        let copies = self.replicas.entry(batch.origin).or_default();
         copies.dropping = None;
         copies.floor = copies.floor.max(batch.through);
         Ok(copies.floor)
@@ -226,11 +226,11 @@ impl Registry {
     /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded
     /// operation, so that the forwarding node can show the result to its client before regular replication delivers it.
     pub fn heartbeat_record_delta(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
-        let record = self.own_record(service, endpoint, &Owner::Beats)?;
+        let record = self.own_record(service, endpoint, &Owner::Heartbeats)?;
         let key = RecordKey {
             service: service.clone(),
             endpoint: endpoint.clone(),
-            owner: Owner::Beats,
+            owner: Owner::Heartbeats,
         };
         Some(self.delta(key, record.revision, Some(record)))
     }
@@ -240,7 +240,7 @@ impl Registry {
     /// ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin fails before sending it.
     pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: Delta) {
         let Some(copies) = self
-            .copies
+            .replicas
             .get(&origin)
             .filter(|copies| copies.dropping.is_none())
         else {
@@ -259,7 +259,7 @@ impl Registry {
             return;
         }
         // There is no entry yet if all buckets were empty.
-        let copies = self.copies.entry(origin).or_default();
+        let copies = self.replicas.entry(origin).or_default();
         copies.dropping = None;
         copies.floor = copies.floor.max(through);
     }
@@ -267,10 +267,10 @@ impl Registry {
     /// Removes the records of another origin that has left permanently or has restarted. A tombstone is kept while it
     /// hides a record. Large numbers of records take several calls.
     pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> DropProgress {
-        if origin == self.me {
+        if origin == self.local_origin {
             return DropProgress::All;
         }
-        let Some(copies) = self.copies.get_mut(&origin) else {
+        let Some(copies) = self.replicas.get_mut(&origin) else {
             return DropProgress::All;
         };
         let (from, floor) = copies.dropping.take().unwrap_or((0, copies.floor));
@@ -279,20 +279,20 @@ impl Registry {
         let mut dropped = 0;
         for bucket in from..BUCKET_COUNT {
             if dropped >= DROP_BATCH_SIZE {
-                if let Some(copies) = self.copies.get_mut(&origin) {
+                if let Some(copies) = self.replicas.get_mut(&origin) {
                     copies.dropping = Some((bucket, floor));
                 }
                 return DropProgress::More;
             }
             dropped += self.drop_bucket(now_ms, origin, bucket);
         }
-        match self.copies.get_mut(&origin) {
+        match self.replicas.get_mut(&origin) {
             Some(copies) if copies.records > 0 => {
                 copies.floor = floor;
-                DropProgress::Covering
+                DropProgress::TombstonesRemain
             }
             _ => {
-                self.copies.remove(&origin);
+                self.replicas.remove(&origin);
                 DropProgress::All
             }
         }
@@ -354,7 +354,7 @@ impl Registry {
     }
 
     pub(super) fn check_remote_origin(&self, origin: Origin) -> Result<(), BatchRejected> {
-        if origin.node == self.me.node && origin.boot >= self.me.boot {
+        if origin.node == self.local_origin.node && origin.boot >= self.local_origin.boot {
             return Err(BatchRejected::Own);
         }
         Ok(())
@@ -386,7 +386,7 @@ impl Registry {
         };
         let before = before.map(|record| record.digest(&key.service, &key.endpoint));
         self.clocks.records.observe(now_ms, stamp);
-        let covers = matches!(body, Body::Tombstone { .. });
+        let covers = matches!(body, RecordBody::Tombstone { .. });
         let record = Record {
             origin,
             id: RecordId::NONE,
@@ -394,16 +394,16 @@ impl Registry {
             stamp,
             revision,
             body,
-            heard_ms: now_ms,
+            last_activity_ms: now_ms,
             timer_ms: u64::MAX,
         };
         let digest = record.digest(&key.service, &key.endpoint);
-        let copies = self.copies.entry(origin).or_default();
+        let copies = self.replicas.entry(origin).or_default();
         copies.newest = copies.newest.max(revision);
         let bucket = bucket_index(&key.service);
-        copies.digest.toggle(bucket, digest);
+        copies.digest.toggle_record(bucket, digest);
         match before {
-            Some(before) => copies.digest.toggle(bucket, before),
+            Some(before) => copies.digest.toggle_record(bucket, before),
             None => copies.records += 1,
         }
         self.edit_entry(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
@@ -421,8 +421,8 @@ impl Registry {
             .and_then(|entry| entry.record(origin, &key.owner))
             .map(|record| record.digest(&key.service, &key.endpoint));
         let Some(before) = before else { return };
-        if let Some(copies) = self.copies.get_mut(&origin) {
-            copies.digest.toggle(bucket_index(&key.service), before);
+        if let Some(copies) = self.replicas.get_mut(&origin) {
+            copies.digest.toggle_record(bucket_index(&key.service), before);
             copies.records -= 1;
         }
         self.edit_entry(now_ms, &key.service, &key.endpoint, Stamp::default(), |entry| {
@@ -432,7 +432,7 @@ impl Registry {
         });
     }
 
-    /// Emits [`RegistryEvent::Covered`] for each local connection whose instance is hidden by a tombstone.
+    /// Emits [`RegistryEvent::HiddenByTombstone`] for each local connection whose instance is hidden by a tombstone.
     fn emit_hidden_connection_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
         let Some(entry) = self.entry(service, endpoint) else {
             return;
@@ -442,7 +442,7 @@ impl Registry {
         }
         let covered: Vec<Arc<str>> = self.own_connections(entry);
         self.events
-            .extend(covered.into_iter().map(RegistryEvent::Covered));
+            .extend(covered.into_iter().map(RegistryEvent::HiddenByTombstone));
     }
 }
 
@@ -466,6 +466,6 @@ const PREALLOCATED_DELTAS_MAX: usize = 256;
 
 /// Preallocates space for the changes between two revisions, to avoid repeated reallocation.
 fn preallocate_deltas(from: Revision, through: Revision, count_max: usize) -> Vec<Delta> {
-    let most = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(PREALLOCATED_DELTAS_MAX);
-    Vec::with_capacity(most.min(count_max).min(PREALLOCATED_DELTAS_MAX))
+    let max = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(PREALLOCATED_DELTAS_MAX);
+    Vec::with_capacity(max.min(count_max).min(PREALLOCATED_DELTAS_MAX))
 }

@@ -21,7 +21,7 @@ pub enum ReplicatedNamingValue {
         /// Key of the service.
         service: ServiceKey,
         /// The new service settings; `None` if they were deleted.
-        set: Option<ServiceMetadata>,
+        value: Option<ServiceMetadata>,
     },
     /// Settings of a cluster.
     Cluster {
@@ -30,7 +30,7 @@ pub enum ReplicatedNamingValue {
         /// Name of the cluster.
         cluster: Arc<str>,
         /// The new cluster settings; `None` if they were deleted.
-        set: Option<ClusterMetadata>,
+        value: Option<ClusterMetadata>,
     },
     /// A persistent instance.
     Instance {
@@ -39,7 +39,7 @@ pub enum ReplicatedNamingValue {
         /// Address and cluster of the instance.
         endpoint: Endpoint,
         /// Settings of the instance; `None` if it is removed.
-        set: Option<StoredInstance>,
+        value: Option<StoredInstance>,
     },
     /// A copy of an ephemeral instance that is registered in another registry.
     Copy {
@@ -48,7 +48,7 @@ pub enum ReplicatedNamingValue {
         /// Address and cluster of the instance.
         endpoint: Endpoint,
         /// Settings of the instance; `None` if it is removed.
-        set: Option<StoredInstance>,
+        value: Option<StoredInstance>,
     },
     /// Settings that override what the client registers.
     Override {
@@ -57,7 +57,7 @@ pub enum ReplicatedNamingValue {
         /// Address and cluster of the instance, which does not have to exist.
         endpoint: Endpoint,
         /// The new override; `None` if it was deleted.
-        set: Option<InstanceOverride>,
+        value: Option<InstanceOverride>,
     },
 }
 
@@ -103,7 +103,7 @@ impl Registry {
             && let Some(service) = self.services.get_mut(service)
         {
             // Unlist a deleted service immediately, instead of after one minute like an empty service.
-            service.was = None;
+            service.last_kind = None;
         }
         self.update_operator_settings(now_ms, service, |overlay| {
             let differs = overlay.service != set;
@@ -164,27 +164,27 @@ impl Registry {
     /// Applies one value of the replicated state.
     pub fn apply_replicated(&mut self, now_ms: u64, change: &ReplicatedNamingValue) {
         match change {
-            ReplicatedNamingValue::Service { service, set } => self.set_service(now_ms, service, set.clone()),
+            ReplicatedNamingValue::Service { service, value } => self.set_service(now_ms, service, value.clone()),
             ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
-                set,
-            } => self.set_cluster(now_ms, service, cluster, set.clone()),
+                value,
+            } => self.set_cluster(now_ms, service, cluster, value.clone()),
             ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
-                set,
-            } => self.set_persistent_instance(now_ms, service, endpoint, set.clone()),
+                value,
+            } => self.set_persistent_instance(now_ms, service, endpoint, value.clone()),
             ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
-                set,
-            } => self.set_synced_instance(now_ms, service, endpoint, set.clone()),
+                value,
+            } => self.set_synced_instance(now_ms, service, endpoint, value.clone()),
             ReplicatedNamingValue::Override {
                 service,
                 endpoint,
-                set,
-            } => self.set_override(now_ms, service, endpoint, set.clone()),
+                value,
+            } => self.set_override(now_ms, service, endpoint, value.clone()),
         }
     }
 
@@ -228,7 +228,7 @@ impl Registry {
     }
 
     /// True if a service has neither ephemeral nor persistent instances, or does not exist.
-    pub fn is_without_instances(&self, service: &ServiceKey) -> bool {
+    pub fn is_service_empty(&self, service: &ServiceKey) -> bool {
         let service = self.services.get(service);
         service.is_none_or(|service| service.empty_since.is_some())
     }
@@ -271,26 +271,26 @@ impl ReplicatedKey {
     /// Returns the value that deletes the item with this key.
     fn into_deletion(self) -> ReplicatedNamingValue {
         match self {
-            ReplicatedKey::Service(service) => ReplicatedNamingValue::Service { service, set: None },
+            ReplicatedKey::Service(service) => ReplicatedNamingValue::Service { service, value: None },
             ReplicatedKey::Cluster(service, cluster) => ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
-                set: None,
+                value: None,
             },
             ReplicatedKey::Instance(service, endpoint) => ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
-                set: None,
+                value: None,
             },
             ReplicatedKey::Copy(service, endpoint) => ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
-                set: None,
+                value: None,
             },
             ReplicatedKey::Override(service, endpoint) => ReplicatedNamingValue::Override {
                 service,
                 endpoint,
-                set: None,
+                value: None,
             },
         }
     }
@@ -361,7 +361,7 @@ mod tests {
         ReplicatedNamingValue::Instance {
             service: service("s"),
             endpoint: endpoint_with_port(port),
-            set: Some(persistent),
+            value: Some(persistent),
         }
     }
 
@@ -369,7 +369,7 @@ mod tests {
         ReplicatedNamingValue::Override {
             service: service("s"),
             endpoint: endpoint_with_port(port),
-            set: Some(InstanceOverride {
+            value: Some(InstanceOverride {
                 weight: Some(weight),
                 ..InstanceOverride::default()
             }),
@@ -379,7 +379,7 @@ mod tests {
     fn settings(name: &str) -> ReplicatedNamingValue {
         ReplicatedNamingValue::Service {
             service: service(name),
-            set: Some(ServiceMetadata::default()),
+            value: Some(ServiceMetadata::default()),
         }
     }
 
@@ -393,7 +393,7 @@ mod tests {
         ReplicatedNamingValue::Cluster {
             service: service("s"),
             cluster: "c".into(),
-            set: Some(set),
+            value: Some(set),
         }
     }
 

@@ -8,7 +8,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
 use super::overlay::OperatorSettings;
-use super::record::{Body, Origin, Owner, Record};
+use super::record::{RecordBody, Origin, Owner, Record};
 use super::registry::Kind;
 use super::stamp::Stamp;
 use super::synced::merge_with_synced_instance;
@@ -93,7 +93,7 @@ impl Entry {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct EditOutcome {
     /// True if readers see a difference.
-    pub(super) differs: bool,
+    pub(super) is_changed: bool,
     /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
     /// while the instance exists.
     pub(super) is_deregistered: bool,
@@ -109,7 +109,7 @@ pub(super) struct Service {
     pub(super) stamp: Stamp,
     /// The stamp of the last visible change. `stamp` may have been raised since then without a visible
     /// change.
-    pub(super) content: Stamp,
+    pub(super) content_stamp: Stamp,
     /// True if the service is in the list for [`Registry::take_changed_stamps`](super::registry::Registry::take_changed_stamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, Entry>,
@@ -121,7 +121,7 @@ pub(super) struct Service {
     /// Monotonic time since which the service has had no instances, in milliseconds; `None` while it has any.
     pub(super) empty_since: Option<u64>,
     /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
-    pub(super) was: Option<Kind>,
+    pub(super) last_kind: Option<Kind>,
 }
 
 impl Service {
@@ -129,14 +129,14 @@ impl Service {
         Service {
             key,
             stamp,
-            content: stamp,
+            content_stamp: stamp,
             is_restamped: false,
             entries: BTreeMap::new(),
             live: 0,
             persistent: 0,
             overlay: OperatorSettings::default(),
             empty_since: Some(now_ms),
-            was: None,
+            last_kind: None,
         }
     }
 
@@ -183,7 +183,7 @@ impl Service {
         self.persistent = self.persistent + usize::from(stands) - usize::from(stood);
         self.live = self.live + usize::from(after.is_some()) - usize::from(before.is_some());
         self.empty_since = (self.live == 0).then(|| self.empty_since.unwrap_or(now_ms));
-        self.was = if self.live == 0 { held.or(self.was) } else { None };
+        self.last_kind = if self.live == 0 { held.or(self.last_kind) } else { None };
         let is_copy = |seen: &Option<InstanceView>| seen.as_ref().map(|seen| seen.is_copy);
         let is_replaced = is_copy(&before) != is_copy(&after);
         // Only operators see the source of an instance, so subscribers need no notification.
@@ -194,7 +194,7 @@ impl Service {
             })
         };
         EditOutcome {
-            differs: shown(before) != shown(after),
+            is_changed: shown(before) != shown(after),
             is_deregistered,
             is_replaced,
         }
@@ -202,7 +202,7 @@ impl Service {
 
     /// True for a service that appears in lists.
     pub(super) fn is_listed(&self) -> bool {
-        self.live > 0 || self.overlay.service.is_some() || self.was.is_some()
+        self.live > 0 || self.overlay.service.is_some() || self.last_kind.is_some()
     }
 
     /// An instance as readers see it.
@@ -238,13 +238,13 @@ fn build_instance_view(
     entry: &Entry,
 ) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winning_record().map(|record| &record.body) {
-        Some(Body::Live { instance, healthy }) => (
+        Some(RecordBody::Live { instance, healthy }) => (
             merge_with_synced_instance(instance, entry.copy.as_deref()),
             *healthy,
             true,
             false,
         ),
-        Some(Body::Tombstone { .. }) | None => match (&entry.persistent, &entry.copy) {
+        Some(RecordBody::Tombstone { .. }) | None => match (&entry.persistent, &entry.copy) {
             (Some(persistent), _) => (Arc::clone(&persistent.instance), persistent.healthy, false, false),
             (None, Some(copy)) => (Arc::clone(&copy.instance), copy.healthy, true, true),
             (None, None) => return None,

@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
 use super::overlay::InstanceOverride;
-use super::record::Body;
+use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::StoredInstance;
 use super::stamp::Stamp;
@@ -84,7 +84,7 @@ impl Registry {
             if let Some(copy) = &entry.copy {
                 sides.copies.insert(endpoint.clone(), (**copy).clone());
             }
-            if let Some(Body::Live { instance, healthy }) = entry.winning_record().map(|record| &record.body)
+            if let Some(RecordBody::Live { instance, healthy }) = entry.winning_record().map(|record| &record.body)
             {
                 let (instance, healthy) = (Arc::clone(instance), *healthy);
                 sides
@@ -129,7 +129,7 @@ mod tests {
         registry.set_synced_instance(1, &service, &endpoint, Some(copy));
         drop(registry.take_events());
         let same = Instance::default();
-        let output = registry.register(2, &Owner::Beats, &service, &endpoint, same, true);
+        let output = registry.register(2, &Owner::Heartbeats, &service, &endpoint, same, true);
         assert_eq!(output, Ok(()));
         assert_eq!(registry.take_events(), [RegistryEvent::Replaced(service.clone())]);
         registry.deregister(3, &service, &endpoint);
@@ -160,7 +160,7 @@ mod tests {
         registry.set_synced_instance(1, &service, &endpoint, Some(copy(2.0)));
         assert_eq!(seen(&registry), [(2.0, true)]);
         assert_eq!(registry.service_kind(&service), Some(Kind::Ephemeral));
-        let output = registry.register(2, &Owner::Beats, &service, &endpoint, weighing(3.0), true);
+        let output = registry.register(2, &Owner::Heartbeats, &service, &endpoint, weighing(3.0), true);
         assert_eq!(output, Ok(()));
         registry.set_synced_instance(3, &service, &endpoint, Some(copy(4.0)));
         assert_eq!(seen(&registry), [(3.0, true)], "the copy is newer and loses");

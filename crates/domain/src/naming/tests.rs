@@ -60,7 +60,7 @@ fn register(registry: &mut Registry, now_ms: u64, owner: &Owner, name: &str, por
 
 /// Sends `to` the changes of `from` that it is missing. Returns true if there were any.
 fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
-    let mut known = to.complete_revision(from.local_origin());
+    let mut known = to.contiguous_revision(from.local_origin());
     let mut sent = false;
     while known < from.newest_revision() {
         let batch = from.change_batch(known, 2).expect("nothing was forgotten");
@@ -97,14 +97,14 @@ fn count_change_events(registry: &mut Registry) -> usize {
 #[test]
 fn instance_expires_only_without_heartbeats() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
-    register(&mut registry, 0, &Owner::Beats, "s", 2);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 2);
     for now_ms in (0..60_000).step_by(100) {
         registry.tick(now_ms);
         if now_ms % 5_000 == 0 {
             assert_eq!(
                 registry.heartbeat(now_ms, &service("s"), &endpoint_with_port(1), None),
-                HeartbeatResult::Taken { interval_ms: 5_000 }
+                HeartbeatResult::Accepted { interval_ms: 5_000 }
             );
         }
         let second = match now_ms {
@@ -120,16 +120,16 @@ fn instance_expires_only_without_heartbeats() {
         HeartbeatResult::Unknown
     );
     let full = registry.heartbeat(60_000, &service("s"), &endpoint_with_port(2), Some(instance(2.0)));
-    assert_eq!(full, HeartbeatResult::Taken { interval_ms: 5_000 });
+    assert_eq!(full, HeartbeatResult::Accepted { interval_ms: 5_000 });
     assert_eq!(visible_instances(&registry, "s"), [(1, true), (2, true)]);
 }
 
 #[test]
 fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     assert_eq!(count_change_events(&mut registry), 1);
-    register(&mut registry, 10, &Owner::Beats, "s", 1);
+    register(&mut registry, 10, &Owner::Heartbeats, "s", 1);
     assert_eq!(count_change_events(&mut registry), 0, "a redo is not a change");
     let newest = registry.newest_revision();
     registry.heartbeat(1_000, &service("s"), &endpoint_with_port(1), None);
@@ -179,7 +179,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     let id: Arc<str> = "c".into();
     let connected = connection("c");
 
-    let beats = both(0, &mut |one| register(one, 0, &Owner::Beats, "s", 1));
+    let beats = both(0, &mut |one| register(one, 0, &Owner::Heartbeats, "s", 1));
     assert_eq!(beats, none);
     assert_eq!(
         both(1, &mut |one| one.deregister_http(
@@ -189,7 +189,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
         )),
         reported
     );
-    both(2, &mut |one| register(one, 2, &Owner::Beats, "t", 1));
+    both(2, &mut |one| register(one, 2, &Owner::Heartbeats, "t", 1));
     let silent = both(31_000, &mut |one| {
         one.tick(31_000);
     });
@@ -216,7 +216,7 @@ fn service_stamp_increases_with_every_change() {
     let mut registry = registry(LOCAL_ORIGIN);
     let mut last = Stamp::default();
     for round in 0..50 {
-        register(&mut registry, 0, &Owner::Beats, "s", round);
+        register(&mut registry, 0, &Owner::Heartbeats, "s", round);
         let stamp = stamp(&registry, "s");
         assert!(stamp > last, "{stamp:?} after {last:?} in the same millisecond");
         last = stamp;
@@ -227,8 +227,8 @@ fn service_stamp_increases_with_every_change() {
 #[test]
 fn receiver_of_change_has_higher_stamp_than_sender() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    register(&mut b, 0, &Owner::Beats, "s", 2);
-    register(&mut a, 9, &Owner::Beats, "s", 1);
+    register(&mut b, 0, &Owner::Heartbeats, "s", 2);
+    register(&mut a, 9, &Owner::Heartbeats, "s", 1);
     replicate_changes(9, &a, &mut b);
     assert_ne!(visible_instances(&a, "s"), visible_instances(&b, "s"));
     assert!(
@@ -259,7 +259,7 @@ fn hidden_connections(registry: &mut Registry) -> Vec<String> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
-            RegistryEvent::Covered(connection) => Some(connection.to_string()),
+            RegistryEvent::HiddenByTombstone(connection) => Some(connection.to_string()),
             _ => None,
         })
         .collect()
@@ -370,7 +370,7 @@ fn batch_registration_replaces_previous_instances() {
 #[test]
 fn in_flight_messages_do_not_restore_deregistered_instance() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     assert!(registry.deregister(1_000, &service("s"), &endpoint_with_port(1)));
     assert!(
         !registry.deregister(1_000, &service("s"), &endpoint_with_port(1)),
@@ -383,12 +383,12 @@ fn in_flight_messages_do_not_restore_deregistered_instance() {
     let beat = registry.heartbeat(10_999, &service("s"), &endpoint_with_port(1), Some(instance(1.0)));
     assert_eq!(
         (beat, visible_instances(&registry, "s")),
-        (HeartbeatResult::Taken { interval_ms: 5_000 }, vec![])
+        (HeartbeatResult::Accepted { interval_ms: 5_000 }, vec![])
     );
     registry.heartbeat(11_000, &service("s"), &endpoint_with_port(1), Some(instance(1.0)));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
     registry.deregister(12_000, &service("s"), &endpoint_with_port(1));
-    register(&mut registry, 12_001, &Owner::Beats, "s", 1);
+    register(&mut registry, 12_001, &Owner::Heartbeats, "s", 1);
     assert_eq!(
         visible_instances(&registry, "s"),
         [(1, true)],
@@ -399,7 +399,7 @@ fn in_flight_messages_do_not_restore_deregistered_instance() {
 #[test]
 fn tombstone_is_dropped_when_expired_and_acknowledged() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     registry.deregister(0, &service("s"), &endpoint_with_port(1));
     let tombstone = registry.newest_revision();
     registry.tick(95_000);
@@ -417,7 +417,7 @@ fn tombstone_is_dropped_when_expired_and_acknowledged() {
 fn timers_do_not_accumulate() {
     let mut registry = registry(LOCAL_ORIGIN);
     for now_ms in 0..1_000 {
-        register(&mut registry, now_ms, &Owner::Beats, "s", 1);
+        register(&mut registry, now_ms, &Owner::Heartbeats, "s", 1);
         registry.deregister(now_ms, &service("s"), &endpoint_with_port(1));
     }
     let mut taken = 0;
@@ -430,7 +430,7 @@ fn timers_do_not_accumulate() {
 #[test]
 fn nodes_converge_and_latest_operation_wins() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    register(&mut a, 0, &Owner::Beats, "s", 1);
+    register(&mut a, 0, &Owner::Heartbeats, "s", 1);
     replicate_changes(1, &a, &mut b);
     assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     // The client now sends its heartbeats to the other node.
@@ -449,7 +449,7 @@ fn nodes_converge_and_latest_operation_wins() {
         assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     }
     assert_eq!(
-        a.own_digest().sums().iter().sum::<u64>(),
+        a.own_digest().bucket_checksums().iter().sum::<u64>(),
         0,
         "nothing of a's own is left"
     );
@@ -497,7 +497,7 @@ fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
     );
     let differing = a
         .own_digest()
-        .mismatched_buckets(b.origin_digest(LOCAL_ORIGIN).unwrap().sums());
+        .mismatched_buckets(b.origin_digest(LOCAL_ORIGIN).unwrap().bucket_checksums());
     assert_eq!(differing, [bucket_index(&service("s"))]);
     for bucket in differing {
         copy_bucket(2, &a, &mut b, bucket);
@@ -517,7 +517,7 @@ fn live_connection_overrides_remote_tombstone() {
     b.deregister(2, &service("s"), &endpoint_with_port(1));
     replicate_changes(3, &b, &mut a);
     assert_eq!(visible_instances(&a, "s"), []);
-    assert!(a.take_events().contains(&RegistryEvent::Covered("c".into())));
+    assert!(a.take_events().contains(&RegistryEvent::HiddenByTombstone("c".into())));
     a.reregister_hidden_instances(4, &Arc::from("c"));
     replicate_changes(5, &a, &mut b);
     assert_eq!(
@@ -541,14 +541,14 @@ fn dropped_origin_leaves_no_state() {
 #[test]
 fn operator_overrides_take_precedence_over_clients() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     let off = InstanceOverride {
         enabled: Some(false),
         ..InstanceOverride::default()
     };
     registry.set_override(1, &service("s"), &endpoint_with_port(1), Some(off));
     assert_eq!(visible_instances(&registry, "s"), []);
-    register(&mut registry, 2, &Owner::Beats, "s", 1);
+    register(&mut registry, 2, &Owner::Heartbeats, "s", 1);
     assert_eq!(
         visible_instances(&registry, "s"),
         [],
@@ -621,19 +621,19 @@ fn service_accepts_one_instance_kind() {
         healthy: true,
     };
     registry.set_persistent_instance(0, &service("p"), &endpoint_with_port(1), Some(persistent));
-    let refused = registry.register(
+    let rejected = registry.register(
         1,
-        &Owner::Beats,
+        &Owner::Heartbeats,
         &service("p"),
         &endpoint_with_port(2),
         instance(1.0),
         true,
     );
-    assert_eq!(refused.unwrap_err().holds, Kind::Persistent);
+    assert_eq!(rejected.unwrap_err().holds, Kind::Persistent);
     assert_eq!(visible_instances(&registry, "p"), [(1, true)]);
     registry.set_persistent_instance(2, &service("p"), &endpoint_with_port(1), None);
     assert_eq!(registry.service_kind(&service("p")), None);
-    register(&mut registry, 3, &Owner::Beats, "p", 2);
+    register(&mut registry, 3, &Owner::Heartbeats, "p", 2);
     assert_eq!(registry.service_kind(&service("p")), Some(Kind::Ephemeral));
 }
 

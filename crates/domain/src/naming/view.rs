@@ -91,7 +91,7 @@ impl ServiceSnapshot {
     }
 
     /// Returns the additional memory used by this snapshot, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         size_of_val(&*self.hosts)
     }
 
@@ -131,7 +131,7 @@ pub struct ServiceCounts {
     /// Number of healthy instances that receive traffic because they are not offline.
     pub serving: usize,
     /// Number of instances that were taken offline.
-    pub out: usize,
+    pub offline: usize,
     /// Number of clusters with an instance.
     pub clusters: usize,
 }
@@ -139,7 +139,7 @@ pub struct ServiceCounts {
 impl ServiceCounts {
     /// Returns the number of unhealthy instances that were not taken offline.
     pub fn unhealthy_online_count(&self) -> usize {
-        self.instances - self.serving - self.out
+        self.instances - self.serving - self.offline
     }
 }
 
@@ -151,7 +151,7 @@ impl Service {
             tally.instances += 1;
             tally.healthy += usize::from(seen.healthy);
             tally.serving += usize::from(seen.healthy && seen.instance.enabled);
-            tally.out += usize::from(!seen.instance.enabled);
+            tally.offline += usize::from(!seen.instance.enabled);
             if !clusters.contains(&endpoint.cluster) {
                 clusters.push(Arc::clone(&endpoint.cluster));
             }

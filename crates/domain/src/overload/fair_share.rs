@@ -16,7 +16,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::rate_limiter::GcraLimiter;
-use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, cost};
+use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, request_cost};
 
 /// Minimum quota, in cost per second.
 pub(super) const QUOTA_MIN: f64 = 500.0;
@@ -41,22 +41,22 @@ pub enum LoadLevel {
     /// The node keeps up with its work.
     Busy,
     /// Work is starting to queue. This does not start throttling, but lowers an existing quota.
-    Tight,
+    NearCapacity,
     /// Work is queuing for a long time, or a limit shared by all clients is nearly reached.
-    Over,
+    Overloaded,
 }
 
 /// The overload state of the node, and each client's usage since throttling began.
 #[derive(Debug, Default)]
 pub(super) struct FairShareThrottle {
-    /// Start of the current uninterrupted series of [`LoadLevel::Over`] measurements.
-    over_since: Option<Duration>,
+    /// Start of the current uninterrupted series of [`LoadLevel::Overloaded`] measurements.
+    overloaded_since: Option<Duration>,
     /// When the node was last overloaded or last delayed a request. `None` while throttling is inactive.
-    pressed: Option<Duration>,
+    last_pressure: Option<Duration>,
     /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
-    share: Option<f64>,
+    quota: Option<f64>,
     /// Usage of each client. Empty while the node is not under pressure.
-    accounts: HashMap<Client, ClientUsage>,
+    usage: HashMap<Client, ClientUsage>,
     /// Length of the accounting period in seconds, decayed like the costs.
     seconds: f64,
     ticked: Duration,
@@ -66,28 +66,28 @@ pub(super) struct FairShareThrottle {
 struct ClientUsage {
     /// Cost of the client's requests. It decays to 1/e in one second.
     used: f64,
-    pace: GcraLimiter,
+    rate_limiter: GcraLimiter,
     /// The current one-second window, and the number of administrator requests in it.
     privileged: (u64, u32),
 }
 
 impl FairShareThrottle {
     pub(super) fn is_under_pressure(&self) -> bool {
-        self.pressed.is_some()
+        self.last_pressure.is_some()
     }
 
     pub(super) fn tick(&mut self, now: Duration, strain: LoadLevel) {
         let passed = now.saturating_sub(std::mem::replace(&mut self.ticked, now));
-        self.over_since = (strain == LoadLevel::Over).then(|| self.over_since.unwrap_or(now));
-        let Some(pressed) = self.pressed else {
+        self.overloaded_since = (strain == LoadLevel::Overloaded).then(|| self.overloaded_since.unwrap_or(now));
+        let Some(pressed) = self.last_pressure else {
             // One late measurement does not indicate overload: the process may have been paused.
             let has_lasted = self
-                .over_since
+                .overloaded_since
                 .is_some_and(|since| now >= since + PRESSURE_START_DELAY);
-            self.pressed = has_lasted.then_some(now);
+            self.last_pressure = has_lasted.then_some(now);
             return;
         };
-        if strain != LoadLevel::Over && now >= pressed + PRESSURE_END_DELAY {
+        if strain != LoadLevel::Overloaded && now >= pressed + PRESSURE_END_DELAY {
             *self = FairShareThrottle {
                 ticked: now,
                 ..FairShareThrottle::default()
@@ -96,31 +96,31 @@ impl FairShareThrottle {
         }
         self.seconds += passed.as_secs_f64();
         let share = self.next_quota(strain);
-        if let (None, Some(share)) = (self.share, share) {
+        if let (None, Some(share)) = (self.quota, share) {
             // Clients above the initial quota get no burst, because their requests already fill the queues.
-            let busy = self.accounts.values_mut();
+            let busy = self.usage.values_mut();
             busy.filter(|account| account.used > share * self.seconds)
-                .for_each(|account| account.pace = GcraLimiter::with_theoretical_arrival_time(now + BURST));
+                .for_each(|account| account.rate_limiter = GcraLimiter::with_theoretical_arrival_time(now + BURST));
         }
-        self.share = share;
-        if strain == LoadLevel::Over {
-            self.pressed = Some(now);
+        self.quota = share;
+        if strain == LoadLevel::Overloaded {
+            self.last_pressure = Some(now);
         }
         self.decay_usage(now, (-passed.as_secs_f64()).exp());
     }
 
     fn next_quota(&self, strain: LoadLevel) -> Option<f64> {
-        if self.accounts.len() < 2 || self.seconds == 0.0 {
+        if self.usage.len() < 2 || self.seconds == 0.0 {
             return None;
         }
-        let rates = || self.accounts.values().map(|account| account.used / self.seconds);
+        let rates = || self.usage.values().map(|account| account.used / self.seconds);
         let (quietest, busiest) = (rates().fold(f64::MAX, f64::min), rates().fold(0.0, f64::max));
-        let mean = rates().sum::<f64>() / self.accounts.len() as f64;
+        let mean = rates().sum::<f64>() / self.usage.len() as f64;
         let lowest = mean.max(2.0 * quietest).max(QUOTA_MIN);
-        let share = match (strain, self.share) {
-            (LoadLevel::Over, None) if busiest <= lowest => return None,
-            (LoadLevel::Over, share) => (share.unwrap_or(busiest) * 0.93).min(busiest * 0.5),
-            (LoadLevel::Tight, share) => share?.min(busiest * 0.7),
+        let share = match (strain, self.quota) {
+            (LoadLevel::Overloaded, None) if busiest <= lowest => return None,
+            (LoadLevel::Overloaded, share) => (share.unwrap_or(busiest) * 0.93).min(busiest * 0.5),
+            (LoadLevel::NearCapacity, share) => share?.min(busiest * 0.7),
             (LoadLevel::Busy, share) => (busiest * 1.04).clamp(share?, share? * 1.01),
             (LoadLevel::Idle, share) => (busiest * 1.5).clamp(share?, share? * 1.2),
         };
@@ -129,21 +129,21 @@ impl FairShareThrottle {
 
     fn decay_usage(&mut self, now: Duration, factor: f64) {
         // A full table evicts more clients, to free space for a busy client that is not tracked yet.
-        let forgotten_below = match self.accounts.len() >= CLIENTS_MAX {
+        let forgotten_below = match self.usage.len() >= CLIENTS_MAX {
             true => QUOTA_MIN / 10.0 * self.seconds * factor,
             false => EVICTION_THRESHOLD,
         };
         self.seconds *= factor;
-        self.accounts.retain(|_, account| {
+        self.usage.retain(|_, account| {
             account.used *= factor;
             account.used >= forgotten_below
-                || account.pace.required_delay(now, 0, QUOTA_MIN, BURST) > Duration::ZERO
+                || account.rate_limiter.required_delay(now, 0, QUOTA_MIN, BURST) > Duration::ZERO
         });
     }
 
     /// How long a request must wait under its client's quota.
     pub(super) fn required_delay(&mut self, request: &Request<'_>, now: Duration) -> Duration {
-        let (Some(share), Some(account)) = (self.share, self.accounts.get_mut(&request.client)) else {
+        let (Some(share), Some(account)) = (self.quota, self.usage.get_mut(&request.client)) else {
             return Duration::ZERO;
         };
         if request.is_administrator {
@@ -154,29 +154,29 @@ impl FairShareThrottle {
                 return Duration::ZERO;
             }
         }
-        let wait = account.pace.required_delay(now, cost(request), share, BURST);
+        let wait = account.rate_limiter.required_delay(now, request_cost(request), share, BURST);
         if !wait.is_zero() {
-            self.pressed = Some(now);
+            self.last_pressure = Some(now);
         }
         wait
     }
 
     pub(super) fn charge(&mut self, client: Client, cost: u32, now: Duration) {
-        let is_full = self.accounts.len() >= CLIENTS_MAX && !self.accounts.contains_key(&client);
+        let is_full = self.usage.len() >= CLIENTS_MAX && !self.usage.contains_key(&client);
         if !self.is_under_pressure() || is_full {
             return;
         }
-        let account = self.accounts.entry(client).or_default();
+        let account = self.usage.entry(client).or_default();
         account.used += f64::from(cost);
-        if let Some(share) = self.share {
-            account.pace.charge(now, cost, share);
+        if let Some(share) = self.quota {
+            account.rate_limiter.charge(now, cost, share);
             // One large response must not block its client for long.
-            account.pace.cap_debt(now + BURST + WAIT_MAX);
+            account.rate_limiter.cap_backlog(now + BURST + WAIT_MAX);
         }
     }
 
     #[cfg(test)]
     pub(super) fn client_count(&self) -> usize {
-        self.accounts.len()
+        self.usage.len()
     }
 }

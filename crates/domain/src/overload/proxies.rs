@@ -32,11 +32,11 @@ pub struct ProxyFailureDetector {
 struct Proxy {
     open: usize,
     /// Close times of the connections within the window, oldest first.
-    ended: VecDeque<Duration>,
+    close_times: VecDeque<Duration>,
     /// Recently closed connections that have not been attributed to a proxy failure.
-    held: VecDeque<(Duration, Arc<str>)>,
+    recently_closed: VecDeque<(Duration, Arc<str>)>,
     /// Connections that closed in a proxy failure, oldest first.
-    kept: VecDeque<(Duration, Arc<str>)>,
+    retained: VecDeque<(Duration, Arc<str>)>,
 }
 
 impl ProxyFailureDetector {
@@ -50,11 +50,11 @@ impl ProxyFailureDetector {
         let proxy = self.proxies.entry(proxy).or_default();
         proxy.open = proxy.open.saturating_sub(1);
         let Some(connection) = lost else { return };
-        proxy.ended.push_back(self.now);
-        proxy.held.push_back((self.now, connection));
-        let (ended, open) = (proxy.ended.len(), proxy.open);
+        proxy.close_times.push_back(self.now);
+        proxy.recently_closed.push_back((self.now, connection));
+        let (ended, open) = (proxy.close_times.len(), proxy.open);
         if (ended >= CLOSED_CONNECTIONS_MIN && ended > open) || (ended > 1 && open == 0) {
-            proxy.kept.append(&mut proxy.held);
+            proxy.retained.append(&mut proxy.recently_closed);
         }
     }
 
@@ -64,36 +64,36 @@ impl ProxyFailureDetector {
         let (now, mut over) = (self.now, Vec::new());
         self.proxies.retain(|_, proxy| {
             let old = proxy
-                .ended
+                .close_times
                 .partition_point(|at| *at + FAILURE_DETECTION_WINDOW <= now);
-            proxy.ended.drain(..old);
+            proxy.close_times.drain(..old);
             for (connections, time) in [
-                (&mut proxy.held, FAILURE_DETECTION_WINDOW),
-                (&mut proxy.kept, INSTANCE_RETENTION),
+                (&mut proxy.recently_closed, FAILURE_DETECTION_WINDOW),
+                (&mut proxy.retained, INSTANCE_RETENTION),
             ] {
                 let old = connections.partition_point(|(at, _)| *at + time <= now);
                 over.extend(connections.drain(..old).map(|(_, connection)| connection));
             }
-            proxy.open + proxy.ended.len() + proxy.kept.len() > 0
+            proxy.open + proxy.close_times.len() + proxy.retained.len() > 0
         });
         over
     }
 
     /// Stops retaining instances. Returns the connections whose instances must be removed now.
     pub fn release_all(&mut self) -> Vec<Arc<str>> {
-        let kept = self.proxies.values_mut().flat_map(|proxy| proxy.kept.drain(..));
+        let kept = self.proxies.values_mut().flat_map(|proxy| proxy.retained.drain(..));
         kept.map(|(_, connection)| connection).collect()
     }
 
     /// The connections whose instances are retained after a proxy failure.
     pub fn retained_connections(&self) -> impl Iterator<Item = &Arc<str>> {
-        let kept = self.proxies.values().flat_map(|proxy| &proxy.kept);
+        let kept = self.proxies.values().flat_map(|proxy| &proxy.retained);
         kept.map(|(_, connection)| connection)
     }
 
     /// The proxies that have failed within the last minute.
     pub fn failed_proxies(&self) -> impl Iterator<Item = IpAddr> {
-        let failed = self.proxies.iter().filter(|(_, proxy)| !proxy.kept.is_empty());
+        let failed = self.proxies.iter().filter(|(_, proxy)| !proxy.retained.is_empty());
         failed.map(|(address, _)| *address)
     }
 }

@@ -59,13 +59,13 @@ fn simulate_clients(
             for step in 0..rate / 20 {
                 let at = now + TICK * step / (rate / 20);
                 let verdict = gate.admit_request(&read_request(number), at);
-                delayed[number as usize] += u32::from(verdict != AdmissionDecision::Go);
+                delayed[number as usize] += u32::from(verdict != AdmissionDecision::Admit);
                 match verdict {
-                    AdmissionDecision::Go => *starts.entry(at.as_millis() / 50).or_default() += 1,
+                    AdmissionDecision::Admit => *starts.entry(at.as_millis() / 50).or_default() += 1,
                     AdmissionDecision::Wait(wait, _) => {
                         *starts.entry((at + wait).as_millis() / 50).or_default() += 1
                     }
-                    AdmissionDecision::Observed(_) | AdmissionDecision::Refuse(_) => {}
+                    AdmissionDecision::Observed(_) | AdmissionDecision::Reject(_) => {}
                 }
             }
         }
@@ -82,7 +82,7 @@ fn simulate_clients(
 fn slow_machine_never_delays_single_or_equal_clients() {
     for rates in [&[8_000][..], &[3_000, 3_000, 3_000], &[2_000, 3_000], &[20, 480]] {
         let mut gate = AdmissionController::default();
-        let (delayed, _) = simulate_clients(&mut gate, 0, 5, rates, |_| LoadLevel::Over);
+        let (delayed, _) = simulate_clients(&mut gate, 0, 5, rates, |_| LoadLevel::Overloaded);
         assert!(gate.is_under_pressure());
         assert!(delayed.iter().all(|count| *count == 0), "{rates:?}: {delayed:?}");
     }
@@ -92,13 +92,13 @@ fn slow_machine_never_delays_single_or_equal_clients() {
 fn idle_node_does_not_throttle_shared_address() {
     let mut gate = AdmissionController::default();
     let (delayed, _) = simulate_clients(&mut gate, 0, 3, &[20_000, 20], |_| LoadLevel::Busy);
-    assert_eq!((delayed, gate.is_needed()), (vec![0, 0], false));
+    assert_eq!((delayed, gate.may_throttle()), (vec![0, 0], false));
 }
 
 #[test]
 fn only_flooding_client_is_throttled() {
     let mut gate = AdmissionController::default();
-    let (delayed, started) = simulate_clients(&mut gate, 0, 6, &[8_000, 20, 200], |_| LoadLevel::Over);
+    let (delayed, started) = simulate_clients(&mut gate, 0, 6, &[8_000, 20, 200], |_| LoadLevel::Overloaded);
     assert!(delayed[0] > 0 && delayed[1..] == [0, 0], "{delayed:?}");
     assert!((700..4_000).contains(&started), "{started}");
 }
@@ -117,13 +117,13 @@ fn queue_drains_and_stays_short_during_flood() {
         if now >= due {
             assert!(now < ms(700) || queued < ms(12), "{queued:?} at {now:?}");
             let strain = match queued.as_millis() {
-                20.. => LoadLevel::Over,
-                5.. => LoadLevel::Tight,
+                20.. => LoadLevel::Overloaded,
+                5.. => LoadLevel::NearCapacity,
                 _ if worked < TICK / 5 => LoadLevel::Idle,
                 _ => LoadLevel::Busy,
             };
             gate.tick(now, strain);
-            assert_eq!(gate.admit_request(&read_request(2), now), AdmissionDecision::Go);
+            assert_eq!(gate.admit_request(&read_request(2), now), AdmissionDecision::Admit);
             (due, worked) = (now + TICK, ms(0));
         }
         let takes = if has_waited { STEP / 2 } else { STEP };
@@ -144,7 +144,7 @@ fn queue_drains_and_stays_short_during_flood() {
 #[test]
 fn pressure_ends_once_node_keeps_up_with_flood() {
     let mut gate = AdmissionController::default();
-    simulate_clients(&mut gate, 0, 4, &[4_000, 20], |_| LoadLevel::Over);
+    simulate_clients(&mut gate, 0, 4, &[4_000, 20], |_| LoadLevel::Overloaded);
     let strain = |rate| {
         if rate < 3_000 {
             LoadLevel::Idle
@@ -153,15 +153,15 @@ fn pressure_ends_once_node_keeps_up_with_flood() {
         }
     };
     simulate_clients(&mut gate, 4, 25, &[4_000, 20], strain);
-    assert!(!gate.is_needed());
-    assert_eq!(gate.shares.client_count(), 0);
+    assert!(!gate.may_throttle());
+    assert_eq!(gate.fair_share.client_count(), 0);
 }
 
 #[test]
 fn process_pause_causes_no_pressure() {
     let mut gate = AdmissionController::default();
     gate.tick(ms(100), LoadLevel::Idle);
-    gate.tick(ms(90_000), LoadLevel::Over);
+    gate.tick(ms(90_000), LoadLevel::Overloaded);
     assert!(!gate.is_under_pressure());
 }
 
@@ -173,11 +173,11 @@ fn gateway_completes_ten_thousand_subscriptions() {
         now += Duration::from_micros(200);
         match gate.admit_request(&read_request(1), now) {
             AdmissionDecision::Wait(wait, _) => now += wait,
-            verdict => assert_eq!(verdict, AdmissionDecision::Go),
+            verdict => assert_eq!(verdict, AdmissionDecision::Admit),
         }
         if now >= ticked + TICK {
             ticked = now;
-            gate.tick(now, LoadLevel::Over);
+            gate.tick(now, LoadLevel::Overloaded);
             gate.admit_request(&read_request(2), now);
         }
     }
@@ -188,19 +188,19 @@ fn gateway_completes_ten_thousand_subscriptions() {
 #[test]
 fn tracked_clients_are_bounded() {
     let mut gate = controller_with_limit(network_limit(10));
-    simulate_clients(&mut gate, 0, 1, &[], |_| LoadLevel::Over);
+    simulate_clients(&mut gate, 0, 1, &[], |_| LoadLevel::Overloaded);
     for number in 0..2 * CLIENTS_MAX as u32 {
         assert_eq!(
             gate.admit_request(&read_request(number), ms(1_000)),
-            AdmissionDecision::Go
+            AdmissionDecision::Admit
         );
     }
     assert_eq!(
-        (gate.shares.client_count(), gate.paces.len()),
+        (gate.fair_share.client_count(), gate.rate_limiters.len()),
         (CLIENTS_MAX, CLIENTS_MAX)
     );
-    gate.tick(ms(1_100), LoadLevel::Over);
-    assert_eq!((gate.shares.client_count(), gate.paces.len()), (0, 0));
+    gate.tick(ms(1_100), LoadLevel::Overloaded);
+    assert_eq!((gate.fair_share.client_count(), gate.rate_limiters.len()), (0, 0));
 }
 
 #[test]
@@ -211,25 +211,25 @@ fn limit_allows_burst_then_delays_then_rejects() {
         .collect();
     let waits =
         [500, 1_000, 1_500, 2_000].map(|wait| AdmissionDecision::Wait(ms(wait), ThrottleReason::Limit(1)));
-    assert_eq!(verdicts[..20], [AdmissionDecision::Go; 20]);
+    assert_eq!(verdicts[..20], [AdmissionDecision::Admit; 20]);
     assert_eq!(verdicts[20..24], waits);
     assert_eq!(
         verdicts[24..],
-        [AdmissionDecision::Refuse(ThrottleReason::Limit(1)); 2]
+        [AdmissionDecision::Reject(ThrottleReason::Limit(1)); 2]
     );
     assert_eq!(
         gate.admit_request(&read_request(2), ms(0)),
-        AdmissionDecision::Go,
+        AdmissionDecision::Admit,
         "each address has its own"
     );
     assert_eq!(
         gate.admit_request(&read_request(1 << 24), ms(0)),
-        AdmissionDecision::Go,
+        AdmissionDecision::Admit,
         "another network"
     );
     assert_eq!(
         gate.admit_request(&read_request(1), ms(2_500)),
-        AdmissionDecision::Go,
+        AdmissionDecision::Admit,
         "refusals cost nothing"
     );
 }
@@ -252,16 +252,16 @@ fn limit_matches_user_and_kind_but_not_administrators() {
     };
     assert_eq!(
         decide("shop", true, false),
-        AdmissionDecision::Refuse(ThrottleReason::Limit(1))
+        AdmissionDecision::Reject(ThrottleReason::Limit(1))
     );
     assert_eq!(
         decide("token shop", true, false),
-        AdmissionDecision::Refuse(ThrottleReason::Limit(1))
+        AdmissionDecision::Reject(ThrottleReason::Limit(1))
     );
     for others in [("shop", false, false), ("pay", true, false), ("shop", true, true)] {
         assert_eq!(
             decide(others.0, others.1, others.2),
-            AdmissionDecision::Go,
+            AdmissionDecision::Admit,
             "{others:?}"
         );
     }
@@ -270,12 +270,12 @@ fn limit_matches_user_and_kind_but_not_administrators() {
 #[test]
 fn administrator_bypasses_quota_but_cannot_flood() {
     let mut gate = AdmissionController::default();
-    simulate_clients(&mut gate, 0, 3, &[8_000, 20], |_| LoadLevel::Over);
+    simulate_clients(&mut gate, 0, 3, &[8_000, 20], |_| LoadLevel::Overloaded);
     let request = Request {
         is_administrator: true,
         ..read_request(0)
     };
-    let passed = (0..100).filter(|_| gate.admit_request(&request, ms(3_000)) == AdmissionDecision::Go);
+    let passed = (0..100).filter(|_| gate.admit_request(&request, ms(3_000)) == AdmissionDecision::Admit);
     assert_eq!(passed.count(), 64);
 }
 
@@ -289,14 +289,14 @@ fn observe_only_limit_never_throttles() {
     let verdicts: Vec<_> = (0..100)
         .map(|_| gate.admit_request(&read_request(1), ms(0)))
         .collect();
-    assert_eq!(verdicts[..10], [AdmissionDecision::Go; 10]);
+    assert_eq!(verdicts[..10], [AdmissionDecision::Admit; 10]);
     assert_eq!(verdicts[10..], [AdmissionDecision::Observed(1); 90]);
     assert_eq!(
         gate.admit_request(&read_request(1), ms(1_000)),
-        AdmissionDecision::Go
+        AdmissionDecision::Admit
     );
     let address = read_request(1).client.address;
-    assert_eq!(gate.admit_connection(address, 3), AdmissionDecision::Go);
+    assert_eq!(gate.admit_connection(address, 3), AdmissionDecision::Admit);
     assert_eq!(gate.admit_connection(address, 4), AdmissionDecision::Observed(1));
 }
 
@@ -305,13 +305,13 @@ fn observe_only_limit_never_throttles() {
 #[test]
 fn no_client_starves() {
     for seed in 0..20 {
-        let mut dice = StdRng::seed_from_u64(seed);
+        let mut rng = StdRng::seed_from_u64(seed);
         let mut gate = controller_with_limit(Limit {
             address: "10.0.0.0/30".to_owned(),
-            writes: Some(dice.random_range(1..50)),
-            ..network_limit(dice.random_range(1..500))
+            writes: Some(rng.random_range(1..50)),
+            ..network_limit(rng.random_range(1..500))
         });
-        let pauses: Vec<u64> = (0..8).map(|_| 1 << dice.random_range(1..9)).collect();
+        let pauses: Vec<u64> = (0..8).map(|_| 1 << rng.random_range(1..9)).collect();
         let mut next: BinaryHeap<_> = (0..64_u32).map(|sender| Reverse((ms(0), sender % 8))).collect();
         let (mut ticked, mut served) = (Duration::ZERO, [Duration::ZERO; 8]);
         while let Some(Reverse((now, number))) = next.pop().filter(|Reverse((now, _))| *now < ms(15_000)) {
@@ -319,25 +319,25 @@ fn no_client_starves() {
                 ticked = now;
                 gate.tick(
                     now,
-                    [LoadLevel::Over, LoadLevel::Over, LoadLevel::Busy][dice.random_range(0..3)],
+                    [LoadLevel::Overloaded, LoadLevel::Overloaded, LoadLevel::Busy][rng.random_range(0..3)],
                 );
             }
             let request = Request {
-                is_write: dice.random_bool(0.3),
+                is_write: rng.random_bool(0.3),
                 ..read_request(number)
             };
             let wait = match gate.admit_request(&request, now) {
-                AdmissionDecision::Refuse(reason) => {
+                AdmissionDecision::Reject(reason) => {
                     assert_eq!(
                         gate.admit_request(&request, now),
-                        AdmissionDecision::Refuse(reason),
+                        AdmissionDecision::Reject(reason),
                         "seed {seed}"
                     );
                     WAIT_MAX
                 }
                 verdict => {
                     served[number as usize] = now;
-                    gate.charge(request.client, 1 << dice.random_range(0..4), now);
+                    gate.charge(request.client, 1 << rng.random_range(0..4), now);
                     if let AdmissionDecision::Wait(wait, _) = verdict {
                         wait
                     } else {

@@ -28,7 +28,7 @@ impl Approvals {
     }
 
     /// Whether there are enough approvals.
-    pub fn are_enough(self) -> bool {
+    pub fn meets_required_count(self) -> bool {
         self.given >= self.needed
     }
 }
@@ -71,7 +71,7 @@ impl Proposal {
         };
         // Only accounts that are older than the proposal can approve it.
         let counts = |user: &&String| {
-            people.is_same_account(user, None, self.id) && self.is_still_permitted(user, people)
+            people.is_same_account(user, None, self.id) && self.user_may_still_publish(user, people)
         };
         let given = self.approvals.iter().filter(counts).count();
         Approvals {
@@ -99,20 +99,20 @@ impl Proposal {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
             people.is_same_account(&schedule.user, schedule.account, self.revision)
-                && self.is_still_permitted(&schedule.user, people)
+                && self.user_may_still_publish(&schedule.user, people)
         })
     }
 
     /// Whether the calling user or API token has write permission for everything that the proposal changes.
     pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.is_permitted(name, people, |_| true)
+        self.user_may_publish(name, people, |_| true)
     }
 
     /// Whether an earlier approver or scheduling user still has permission to publish. A user who approved or
     /// scheduled this revision was logged in after it was created. Below feature level 4, neither the
     /// revision time nor each login was stored, so such a revision has no time limit.
-    fn is_still_permitted(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.is_permitted(name, people, |login_ms| {
+    fn user_may_still_publish(&self, name: &str, people: ApprovalContext<'_>) -> bool {
+        self.user_may_publish(name, people, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);
             self.revised_ms == 0 || people.now_ms.saturating_sub(seen_ms) <= EXTERNAL_ROLES_TTL_MS
         })
@@ -120,10 +120,10 @@ impl Proposal {
 
     /// Returns whether a user may publish the proposal. `is_recent` returns whether the roles from an external login
     /// are still valid.
-    fn is_permitted(&self, name: &str, people: ApprovalContext<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
+    fn user_may_publish(&self, name: &str, people: ApprovalContext<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
         let directory = people.directory;
         let is_old = |user: &User| {
-            user.company
+            user.external
                 .as_ref()
                 .is_some_and(|company| !is_recent(company.login_ms))
         };

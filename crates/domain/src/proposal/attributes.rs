@@ -84,7 +84,7 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
 }
 
 fn gray_rule(publish: &Publish) -> Option<&GrayRule> {
-    match &publish.variant {
+    match &publish.version {
         VersionSelector::Formal => None,
         VersionSelector::Gray { rule, .. } => Some(rule),
     }

@@ -96,9 +96,9 @@ impl ProposalIndex {
         }
         let counts = self.counts_by_author(|known| !known.is_open);
         let count = |known: &ProposalSummary| counts.get(&known.author).filter(|_| by_author).copied();
-        let most = others().map(|(_, known)| count(known)).max()?;
+        let max = others().map(|(_, known)| count(known)).max()?;
         others()
-            .find(|(_, known)| count(known) == most)
+            .find(|(_, known)| count(known) == max)
             .map(|(id, _)| *id)
     }
 

@@ -92,7 +92,7 @@ impl ProposedChange {
             gray_name: step.gray_name().unwrap_or_default().to_owned(),
             old_md5: match step.expected {
                 StepPrecondition::Content(md5) => md5.to_string(),
-                StepPrecondition::Anything | StepPrecondition::Nothing => String::new(),
+                StepPrecondition::Any | StepPrecondition::Absent => String::new(),
             },
             new_md5: match &step.change {
                 StepChange::Publish(publish) => publish.md5.to_string(),

@@ -140,7 +140,7 @@ impl ResourceView {
 impl Content {
     fn read(kind: Kind, stored: &[u8]) -> Content {
         let read = match kind {
-            Kind::Prompt => Prompt::read(stored)
+            Kind::Prompt => Prompt::from_json(stored)
                 .map(Content::Prompt)
                 .map_err(|error| error.to_string()),
             Kind::Skill => skill_file_views(stored).map(Content::Files),

@@ -38,8 +38,8 @@ pub enum Warning {
          than the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user \
          with the role ROLE_EMERGENCY can make the change"
     )]
-    Nobody,
-    /// Like [`Warning::Nobody`], for a proposal that sets rules.
+    TooFewApprovers,
+    /// Like [`Warning::TooFewApprovers`], for a proposal that sets rules.
     #[error(
         "too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it \
          again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency"
@@ -50,13 +50,13 @@ pub enum Warning {
         "the permissions of an approver or the scheduling user expire before the scheduled time. API tokens expire; \
          SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time"
     )]
-    RightsEnd,
+    PermissionsExpire,
     /// The proposal builds on the proposal with this ID.
     #[error(
         "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
          fail if the earlier proposal fails"
     )]
-    After(u64),
+    DependsOn(u64),
 }
 
 /// Proposed content, together with the currently published content.

@@ -34,7 +34,7 @@ const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
 pub const AI_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(1).1;
 
 /// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
-const MACHINE_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
+const APPLICATION_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
 
 /// Maximum number of names in each list of a [`RulesPreview`].
 const PREVIEW_NAMES_MAX: usize = 100;
@@ -155,7 +155,7 @@ impl Rule {
     }
 
     fn matches_config(&self, key: &ConfigKey) -> bool {
-        let is_named = self.group_name == key.group() || !MACHINE_WRITTEN_GROUPS.contains(&key.group());
+        let is_named = self.group_name == key.group() || !APPLICATION_WRITTEN_GROUPS.contains(&key.group());
         is_named
             && Pattern::blur(&self.group_name).matches(key.group())
             && Pattern::blur(&self.data_id).matches(key.data_id())

@@ -18,7 +18,7 @@ use proposal::{
     record_credential_change,
 };
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
-use storage::{SecretHash, StorageError, Tables, TablesBatch};
+use storage::{SecretHashBuilder, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
@@ -30,13 +30,13 @@ use super::event::Event;
 use super::heads::{self, HeadChange};
 use super::outcome::{InvalidCommand, Outcome};
 use super::rows::{self, HistoryHead, RowError};
-use super::{HISTORY_SURPLUS_MAX, OpenError, State};
+use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
 use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
 use crate::config::batch::StoredConfigVersions;
 use crate::config::change::{self, ChangeIds, VersionsAfter, VersionsBefore};
 use crate::config::{
     Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, Entry, GrayVersions, HistoryId, Operation,
-    Publish, Removal, Versions,
+    Publish, Removal, ConfigVersionMd5s,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
@@ -133,19 +133,19 @@ struct PendingChanges {
     batch: TablesBatch,
     /// The last log entry whose changes are included; `None` before the first entry.
     point: Option<LogBase>,
-    configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
-    grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
-    heads: HashMap<ConfigKey, HeadChange, SecretHash>,
+    configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
+    grays: HashMap<ConfigKey, GrayVersions, SecretHashBuilder>,
+    heads: HashMap<ConfigKey, HeadChange, SecretHashBuilder>,
     namespaces: Option<Namespaces>,
     access: Option<Directory>,
     /// The new sync task, if it has changed.
-    followed: Option<Option<Arc<SyncTask>>>,
+    sync_task: Option<Option<Arc<SyncTask>>>,
     documents: Option<Documents>,
     naming: naming::RowCache,
     /// Digest of the state, including all changes made so far by the current range of log entries.
     digest: Digest,
     /// Whether proposals or approval rules have changed.
-    has_proposed: bool,
+    proposals_changed: bool,
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
     /// The state digest after each log entry of the range.
@@ -164,11 +164,11 @@ impl PendingChanges {
             heads: HashMap::default(),
             namespaces: None,
             access: None,
-            followed: None,
+            sync_task: None,
             documents: None,
             naming: naming::RowCache::default(),
             digest,
-            has_proposed: false,
+            proposals_changed: false,
             release: 0,
             points: Vec::new(),
             done: AppliedRange::default(),
@@ -454,7 +454,7 @@ impl State {
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: Feature::FullAttributes.is_enabled_at_level(self.level),
+            stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
         };
         let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
             Ok(edit) => edit,
@@ -466,9 +466,9 @@ impl State {
             Operation::Insert => Outcome::ConfigInserted(id),
             _ => Outcome::ConfigUpdated(id),
         };
-        if !publish.earlier.is_empty() && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None)) {
+        if !publish.imported_history.is_empty() && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None)) {
             // IDs ascend within a history, so the row of this change comes last.
-            edit.history.id = allocate_ids(index, publish.earlier.len() as u64).history;
+            edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
             self.store_imported_history(pending, publish, index)?;
         }
         self.store_config_change(
@@ -493,7 +493,7 @@ impl State {
         if !head.now.is_empty() {
             return Ok(());
         }
-        for (position, change) in publish.earlier.iter().enumerate() {
+        for (position, change) in publish.imported_history.iter().enumerate() {
             let row = change.to_history_row(&publish.key, allocate_ids(index, position as u64));
             let day = append_history(
                 &mut pending.batch,
@@ -520,7 +520,7 @@ impl State {
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: Feature::FullAttributes.is_enabled_at_level(self.level),
+            stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
         };
         let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
             return Ok(false);
@@ -553,7 +553,7 @@ impl State {
             }
             let removal = Removal {
                 key,
-                variant: None,
+                gray_name: None,
                 authorship: authorship.clone(),
             };
             count += u32::from(self.remove_config(pending, &removal, index, position as u64)?);
@@ -610,7 +610,7 @@ impl State {
         pending.heads.insert(key.clone(), head);
         pending.digest -= replaced_digest(&edit.after, formal.as_deref(), &grays);
         let formal = formal.map(|entry| entry.md5);
-        let before = Versions { formal, grays };
+        let before = ConfigVersionMd5s { formal, grays };
         let mut after = before.clone();
         match edit.after {
             VersionsAfter::Formal(detail) => {
@@ -643,7 +643,7 @@ impl State {
                 pending.grays.insert(key.clone(), all);
             }
         }
-        if edit.noticeable {
+        if edit.affects_clients {
             pending.done.events.push(Event::ConfigChanged {
                 key,
                 index,
@@ -708,7 +708,7 @@ impl State {
                 pending.done.events.push(Event::AccessChanged { index });
                 Outcome::AccessDone
             }
-            Err(refusal) => Outcome::AccessRefused(refusal),
+            Err(rejection) => Outcome::AccessRefused(rejection),
         };
         pending.access = Some(access);
         Ok(outcome)
@@ -758,11 +758,11 @@ impl State {
             heads,
             namespaces,
             access,
-            followed,
+            sync_task,
             documents,
             naming: _,
             digest,
-            has_proposed,
+            proposals_changed,
             release: _,
             points,
             done: part,
@@ -787,20 +787,20 @@ impl State {
         self.update_cached_heads(&heads, &mut configs);
         self.digest = digest;
         self.reader.record_digest_points(points);
-        if let Some(followed) = followed {
-            self.reader.set_sync_task(followed);
+        if let Some(sync_task) = sync_task {
+            self.reader.set_sync_task(sync_task);
         }
         if let Some(documents) = documents {
             self.reader.set_documents(documents);
         }
-        if has_proposed {
+        if proposals_changed {
             self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         }
         self.reader
             .publish_changes(configs, grays, namespaces, access, point.id.index, self.level);
         done.applied.extend(part.applied);
         done.events.extend(part.events);
-        if has_proposed {
+        if proposals_changed {
             let index = point.id.index;
             done.events.push(Event::ProposalsChanged { index });
         }
@@ -811,8 +811,8 @@ impl State {
     /// there is one.
     fn update_cached_heads(
         &mut self,
-        heads: &HashMap<ConfigKey, HeadChange, SecretHash>,
-        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
+        heads: &HashMap<ConfigKey, HeadChange, SecretHashBuilder>,
+        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
     ) {
         for (key, change) in heads {
             let mark = heads::pack(change.now);
@@ -911,7 +911,7 @@ fn append_history(
     }
     head.day = day;
     head.next += 1;
-    for _ in 0..HISTORY_SURPLUS_MAX {
+    for _ in 0..HISTORY_TRIM_PER_PUBLISH_MAX {
         if head.len() <= u64::from(authorship.history_max) {
             break;
         }

@@ -155,7 +155,7 @@ pub(super) fn is_config_change_audited(
     grays: &GrayVersions,
     level: u32,
 ) -> bool {
-    if !Feature::AuditSubjects.is_enabled_at_level(level) || edit.noticeable {
+    if !Feature::AuditSubjects.is_enabled_at_level(level) || edit.affects_clients {
         return Feature::AuditLog.is_enabled_at_level(level);
     }
     match &edit.after {
@@ -176,7 +176,7 @@ pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, l
         Operation::Delete => Action::ConfigRemove,
     };
     let mut target = Resource::config(&change.key).to_match_string();
-    if let VersionSelector::Gray { name, .. } = &change.variant {
+    if let VersionSelector::Gray { name, .. } = &change.version {
         target.extend([" variant ", name]);
     }
     Record {
@@ -340,7 +340,7 @@ fn describe_patch(patch: &OverridePatch) -> String {
         weight,
         enabled,
         until_ms,
-        over_ms: _,
+        if_expired_by_ms: _,
         metadata,
     } = patch;
     let until = until_ms.map(|until_ms| format!(" until {} UTC", format_date_time(until_ms)));
@@ -389,11 +389,11 @@ fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
 fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
     let action = match edit {
         FollowEdit::Begin(task) => return Some((Action::FollowBegin, task.address())),
-        FollowEdit::Turn(SyncPhase::Running) => Action::FollowResume,
-        FollowEdit::Turn(SyncPhase::Paused) => Action::FollowPause,
-        FollowEdit::Turn(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
+        FollowEdit::SetPhase(SyncPhase::Running) => Action::FollowResume,
+        FollowEdit::SetPhase(SyncPhase::Paused) => Action::FollowPause,
+        FollowEdit::SetPhase(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
         FollowEdit::Confirm => Action::FollowConfirm,
-        FollowEdit::Note(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => return None,
+        FollowEdit::PutRecords(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => return None,
     };
     Some((action, String::new()))
 }
@@ -401,7 +401,7 @@ fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
 fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, String)> {
     let joined = |parts: &[&str]| parts.join(" ");
     Some(match edit {
-        DirectoryEdit::Begin { user, .. } => {
+        DirectoryEdit::CreateFirstAdmin { user, .. } => {
             (Action::UserCreate, joined(&[user, "(the first administrator)"]))
         }
         DirectoryEdit::CreateUser { user, .. } => (Action::UserCreate, user.to_string()),
@@ -437,8 +437,8 @@ fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, Str
         DirectoryEdit::RequireLogins(required) => (Action::LoginsRequire, required.to_string()),
         DirectoryEdit::CreateToken { name, token } => (Action::TokenCreate, joined(&[name, &token.role])),
         DirectoryEdit::RevokeToken(name) => (Action::TokenRevoke, name.to_string()),
-        DirectoryEdit::CompanyLogin(login) => {
-            let roles: Vec<&str> = login.company.roles.iter().map(AsRef::as_ref).collect();
+        DirectoryEdit::ExternalLogin(login) => {
+            let roles: Vec<&str> = login.external.roles.iter().map(AsRef::as_ref).collect();
             (
                 Action::UserLogin,
                 format!("{} ({})", login.user, roles.join(", ")),
@@ -447,9 +447,9 @@ fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, Str
         DirectoryEdit::Link { user, account } => (Action::UserLink, format!("{user} ({})", account.source)),
         DirectoryEdit::LockUser { user, locked: true } => (Action::UserLock, user.to_string()),
         DirectoryEdit::LockUser { user, locked: false } => (Action::UserUnlock, user.to_string()),
-        DirectoryEdit::KeepSecret(_)
+        DirectoryEdit::InitSecret(_)
         | DirectoryEdit::ChangeSecrets(_)
-        | DirectoryEdit::ForgetSecrets(_)
-        | DirectoryEdit::CompanyAnswer { .. } => return None,
+        | DirectoryEdit::PruneSecrets(_)
+        | DirectoryEdit::AccountStatus { .. } => return None,
     })
 }

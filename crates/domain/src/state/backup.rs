@@ -46,7 +46,7 @@ pub enum BackupRow {
     /// Stable version of a config.
     Config(Box<EntryWithAuthor>),
     /// Gray version of a config.
-    Variant(Box<Gray>),
+    Gray(Box<Gray>),
     /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
         /// The history row. Its content is omitted if `content_follows` is set.
@@ -203,7 +203,7 @@ pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration)
 pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError> {
     Ok(match table {
         rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
-        rows::GRAY_VERSIONS => BackupRow::Variant(Box::new(rows::read_gray_version(&key, value)?)),
+        rows::GRAY_VERSIONS => BackupRow::Gray(Box::new(rows::read_gray_version(&key, value)?)),
         rows::HISTORY => {
             let rows::StoredHistory { row, content_follows } =
                 rows::read_history(&rows::read_history_config_key(&key)?, value)?;

@@ -137,7 +137,7 @@ pub enum AuthorType {
     /// A user who has logged in.
     Person,
     /// The server, when it syncs changes from a remote registry.
-    Follower,
+    SyncWorker,
 }
 
 /// The user who issued a command.
@@ -150,7 +150,7 @@ pub struct Author {
     /// Peer address of the client's connection; empty for commands of the server itself.
     pub address: String,
     /// The type of the author. Any type other than [`AuthorType::Program`] requires feature level 3.
-    pub standing: AuthorType,
+    pub author_type: AuthorType,
     /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
     /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
@@ -235,7 +235,7 @@ impl Command {
                 now_ms: author.now_ms,
                 user: author.user.clone(),
                 address: author.address.clone(),
-                standing: author.standing as u32,
+                standing: author.author_type as u32,
                 emergency: author.emergency.clone(),
                 release: author.release,
                 reason: author.reason.clone(),
@@ -257,12 +257,12 @@ impl Command {
                     retained: Some(_), ..
                 },
             ) => Feature::OrderedRetention.level(),
-            (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => {
+            (_, Command::Follow(edit)) if edit.uses_sync_base() => Feature::SyncBase.level(),
+            (_, Command::Proposal(edit)) if edit.uses_proposal_checks() => {
                 Feature::ProposalChecks.level()
             }
-            (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
-            (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::CompanyAnswer { .. }) => {
+            (_, Command::Follow(edit)) if edit.uses_sync_options() => Feature::SyncOptions.level(),
+            (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
                 Feature::AccountStatus.level()
             }
             (
@@ -274,24 +274,24 @@ impl Command {
             (
                 _,
                 Command::Naming(
-                    NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
+                    NamingCommand::ServiceCreate { settings, .. } | NamingCommand::ServicePut { settings, .. },
                 ),
-            ) if set.awaits_instances => Feature::ImportedServiceSettings.level(),
+            ) if settings.awaits_instances => Feature::ImportedServiceSettings.level(),
             (Some(author), _) if author.release.is_some() => Feature::ReleaseIds.level(),
             (
                 _,
                 Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
             ) => Feature::Proposals.level(),
-            (Some(author), _) if author.standing != AuthorType::Program || !author.emergency.is_empty() => {
+            (Some(author), _) if author.author_type != AuthorType::Program || !author.emergency.is_empty() => {
                 Feature::AuditReasons.level()
             }
-            (_, Command::Access(edit)) if access::requires_feature_level_3(edit) => {
+            (_, Command::Access(edit)) if access::uses_external_accounts(edit) => {
                 Feature::ExternalAccounts.level()
             }
             (_, Command::ConfigPut(publish))
                 if publish.has_empty_attribute()
                     || has_label_terms(publish)
-                    || !publish.earlier.is_empty() =>
+                    || !publish.imported_history.is_empty() =>
             {
                 Feature::FullAttributes.level()
             }
@@ -299,7 +299,7 @@ impl Command {
                 Feature::AccessControl.level()
             }
             (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
-                if patch.until_ms.is_some() || patch.over_ms.is_some() =>
+                if patch.until_ms.is_some() || patch.if_expired_by_ms.is_some() =>
             {
                 Feature::TimedMaintenance.level()
             }
@@ -319,7 +319,7 @@ impl Command {
     pub fn changed_namespaces(&self) -> Vec<NamespaceId> {
         match self {
             Command::ConfigPut(publish) => vec![publish.key.namespace_id()],
-            Command::ConfigRemove(removal) if removal.variant.is_some() => Vec::new(),
+            Command::ConfigRemove(removal) if removal.gray_name.is_some() => Vec::new(),
             Command::ConfigRemove(removal) => vec![removal.key.namespace_id()],
             Command::ConfigRemoveBatch { configs, .. } => {
                 configs.iter().map(|(key, _)| key.namespace_id()).collect()
@@ -377,7 +377,7 @@ impl Command {
     }
 
     /// Returns whether an approval rule can apply to this command.
-    pub fn can_need_approval(&self) -> bool {
+    pub fn may_require_approval(&self) -> bool {
         matches!(
             self,
             Command::ConfigPut(_)
@@ -402,7 +402,7 @@ impl Command {
                 !matches!(**edit, crate::lock::LockEdit::Acquire { .. }) && removes(K::Lock)
             }
             Command::Follow(edit) => {
-                matches!(**edit, FollowEdit::Turn(_) | FollowEdit::End) && removes(K::Follow)
+                matches!(**edit, FollowEdit::SetPhase(_) | FollowEdit::End) && removes(K::Follow)
             }
             Command::Resource(put) => {
                 let mut contents = put.contents.iter();
@@ -416,7 +416,7 @@ impl Command {
             }),
             Command::Proposal(edit) => edit.frees_space() && removes(K::Proposal),
             Command::OpenSession => true,
-            Command::ConfigRemove(Removal { variant: Some(_), .. }) => removes(K::Variant),
+            Command::ConfigRemove(Removal { gray_name: Some(_), .. }) => removes(K::Variant),
             Command::ConfigRemove(removal) => removes(K::from_config_group(removal.key.group())),
             Command::ConfigRemoveBatch { .. } => removes(K::Config),
             Command::NamespaceDelete(_) => removes(K::Namespace),
@@ -503,9 +503,9 @@ impl Command {
 
     /// Without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
     /// Replaying an old log must still reject them.
-    fn interpreted_at_level(mut self, level: u32) -> Command {
+    fn adapt_to_feature_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
-            && let VersionSelector::Gray { rule, .. } = &mut publish.variant
+            && let VersionSelector::Gray { rule, .. } = &mut publish.version
             && rule.kind == RuleKind::LabelTerms
             && !Feature::LabelTerms.is_enabled_at_level(level)
         {
@@ -591,7 +591,7 @@ impl Envelope {
             .command
             .ok_or(CommandError::Kind)
             .and_then(Command::from_wire)
-            .map(|command| command.interpreted_at_level(envelope.level));
+            .map(|command| command.adapt_to_feature_level(envelope.level));
         Ok(Envelope {
             operation,
             low_watermark: envelope.low_watermark,
@@ -601,9 +601,9 @@ impl Envelope {
                 now_ms: author.now_ms,
                 user: author.user,
                 address: author.address,
-                standing: match author.standing {
+                author_type: match author.standing {
                     1 => AuthorType::Person,
-                    2 => AuthorType::Follower,
+                    2 => AuthorType::SyncWorker,
                     _ => AuthorType::Program,
                 },
                 emergency: author.emergency,
@@ -616,11 +616,11 @@ impl Envelope {
 }
 
 fn has_label_terms(publish: &Publish) -> bool {
-    matches!(&publish.variant, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
+    matches!(&publish.version, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
 }
 
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
-    let cas_md5 = match publish.expectation {
+    let cas_md5 = match publish.precondition {
         PublishPrecondition::None => None,
         PublishPrecondition::Md5(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
     };
@@ -640,13 +640,13 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         encrypted_data_key: publish.encrypted_data_key.clone(),
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
-        variant: version_selector_to_wire(&publish.variant),
-        earlier: publish.earlier.iter().map(imported_history::to_wire).collect(),
+        variant: version_selector_to_wire(&publish.version),
+        earlier: publish.imported_history.iter().map(imported_history::to_wire).collect(),
     }
 }
 
 fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
-    let expectation = match put.cas_md5 {
+    let precondition = match put.cas_md5 {
         None => PublishPrecondition::None,
         Some(md5) => PublishPrecondition::Md5(md5_from_wire(&md5)?),
     };
@@ -670,9 +670,9 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         effect: put.effect,
         schema: put.schema,
         encrypted_data_key: put.encrypted_data_key,
-        expectation,
-        variant: version_selector_from_wire(put.variant)?,
-        earlier: put
+        precondition,
+        version: version_selector_from_wire(put.variant)?,
+        imported_history: put
             .earlier
             .into_iter()
             .map(imported_history::from_wire)
@@ -684,7 +684,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
 fn removal_to_wire(removal: &Removal) -> wire::ConfigRemove {
     wire::ConfigRemove {
         key: Some(key_to_wire(&removal.key)),
-        variant: removal.variant.clone(),
+        variant: removal.gray_name.clone(),
         origin: Some(authorship_to_wire(&removal.authorship)),
     }
 }
@@ -692,7 +692,7 @@ fn removal_to_wire(removal: &Removal) -> wire::ConfigRemove {
 fn removal_from_wire(removal: wire::ConfigRemove) -> Result<Removal, CommandError> {
     Ok(Removal {
         key: key_from_wire(removal.key)?,
-        variant: removal.variant,
+        gray_name: removal.variant,
         authorship: authorship_from_wire(removal.origin)?,
     })
 }

@@ -44,7 +44,7 @@ pub(super) struct DigestHistory {
     /// Digests of the newest entries, without gaps.
     recent: VecDeque<DigestPoint>,
     /// Digests of the entries whose index is a multiple of [`CHECKPOINT_INTERVAL`].
-    marks: VecDeque<DigestPoint>,
+    checkpoints: VecDeque<DigestPoint>,
 }
 
 impl DigestHistory {
@@ -65,7 +65,7 @@ impl DigestHistory {
         assert!(follows, "point {} after {:?}", point.index, self.recent.back());
         push_bounded(&mut self.recent, point, RECENT_DIGESTS_MAX);
         if point.index.0.is_multiple_of(CHECKPOINT_INTERVAL) {
-            push_bounded(&mut self.marks, point, CHECKPOINTS_MAX);
+            push_bounded(&mut self.checkpoints, point, CHECKPOINTS_MAX);
         }
     }
 
@@ -74,12 +74,12 @@ impl DigestHistory {
     }
 
     pub(super) fn point_at_index(&self, index: Index) -> Option<DigestPoint> {
-        find_point(&self.recent, index, 1).or_else(|| find_point(&self.marks, index, CHECKPOINT_INTERVAL))
+        find_point(&self.recent, index, 1).or_else(|| find_point(&self.checkpoints, index, CHECKPOINT_INTERVAL))
     }
 }
 
-fn push_bounded(points: &mut VecDeque<DigestPoint>, point: DigestPoint, most: usize) {
-    if points.len() == most {
+fn push_bounded(points: &mut VecDeque<DigestPoint>, point: DigestPoint, max: usize) {
+    if points.len() == max {
         points.pop_front();
     }
     points.push_back(point);

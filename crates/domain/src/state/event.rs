@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raft::Index;
 
 use crate::ai::resource::{Key, Resource};
-use crate::config::Versions;
+use crate::config::ConfigVersionMd5s;
 use crate::lock;
 use crate::model::{ConfigKey, NamespaceId};
 use crate::naming::ReplicatedNamingValue;
@@ -20,9 +20,9 @@ pub enum Event {
         /// Log index of the change. A reader that has applied this index sees the change.
         index: Index,
         /// Versions before the change.
-        before: Versions,
+        before: ConfigVersionMd5s,
         /// Versions after the change. At least one content or rule differs from `before`.
-        after: Versions,
+        after: ConfigVersionMd5s,
     },
     /// A namespace was created, renamed or deleted.
     NamespaceChanged {

@@ -211,17 +211,17 @@ mod tests {
     #[test]
     fn head_round_trips_or_requires_lookup() {
         let head = |oldest, next, day| HistoryHead { oldest, next, day };
-        let most = u64::from(u32::MAX);
+        let max = u64::from(u32::MAX);
         for kept in [
             HistoryHead::default(),
             head(0, 1, 0),
             head(0, 1, 20_440),
             head(7, 107, 65_535),
-            head(most - 65_535, most, 1),
+            head(max - 65_535, max, 1),
         ] {
             assert_eq!(unpack(pack(kept)), Some(kept));
         }
-        for unknown in [head(0, 1, 65_536), head(0, 65_536, 1), head(most, most + 1, 1)] {
+        for unknown in [head(0, 1, 65_536), head(0, 65_536, 1), head(max, max + 1, 1)] {
             assert_eq!(unpack(pack(unknown)), None);
         }
         assert_eq!(

@@ -118,24 +118,24 @@ impl Outcome {
             Outcome::ConfigUpdated(id) => (3, id.0, 0),
             Outcome::ConfigsRemoved(count) => (4, count.into(), 0),
             Outcome::CasMismatch => (5, 0, 0),
-            Outcome::GrayRefused(error) => (6, position(&GRAY_ERRORS, &error), 0),
+            Outcome::GrayRefused(error) => (6, variant_index(&GRAY_ERRORS, &error), 0),
             Outcome::NamespaceDone => (7, 0, 0),
-            Outcome::NamespaceRefused(refusal) => (8, position(&NAMESPACE_REJECTIONS, &refusal), 0),
+            Outcome::NamespaceRefused(rejection) => (8, variant_index(&NAMESPACE_REJECTIONS, &rejection), 0),
             Outcome::HistoryTrimmed { rows, more } => (9, rows.into(), more.into()),
             Outcome::FeatureLevel(level) => (10, level.into(), 0),
-            Outcome::Refused(refused) => (11, position(&INVALID_COMMANDS, &refused), 0),
+            Outcome::Refused(rejected) => (11, variant_index(&INVALID_COMMANDS, &rejected), 0),
             Outcome::NamingDone => (12, 0, 0),
-            Outcome::NamingRefused(refusal) => (13, position(&NAMING_REJECTIONS, &refusal), 0),
+            Outcome::NamingRefused(rejection) => (13, variant_index(&NAMING_REJECTIONS, &rejection), 0),
             Outcome::NamingChanged(count) => (14, count.into(), 0),
             Outcome::AccessDone => (15, 0, 0),
-            Outcome::AccessRefused(refusal) => (16, position(&ACCESS_REJECTIONS, &refusal), 0),
+            Outcome::AccessRefused(rejection) => (16, variant_index(&ACCESS_REJECTIONS, &rejection), 0),
             Outcome::Lock(LockOutcome::Held { count, token }) => (17, count.into(), token),
             Outcome::Lock(LockOutcome::Waiting { position }) => (18, position.into(), 0),
             Outcome::Lock(LockOutcome::Released { count }) => (19, count.into(), 0),
             Outcome::Lock(LockOutcome::Done) => (20, 0, 0),
-            Outcome::Lock(LockOutcome::Refused(refusal)) => (21, position(&LOCK_REJECTIONS, &refusal), 0),
+            Outcome::Lock(LockOutcome::Refused(rejection)) => (21, variant_index(&LOCK_REJECTIONS, &rejection), 0),
             Outcome::FollowDone => (30, 0, 0),
-            Outcome::FollowRefused(refusal) => (31, position(&SYNC_REJECTIONS, &refusal), 0),
+            Outcome::FollowRefused(rejection) => (31, variant_index(&SYNC_REJECTIONS, &rejection), 0),
             Outcome::ResourceDone => (34, 0, 0),
             Outcome::ResourceRefused => (35, 0, 0),
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
@@ -143,11 +143,11 @@ impl Outcome {
             Outcome::AccessOutdated => (61, 0, 0),
             Outcome::ApprovalMissing => (44, 0, 0),
             Outcome::ProposalDone(id) => (45, id, 0),
-            Outcome::ProposalRefused(refusal) => (46, position(&PROPOSAL_REJECTIONS, &refusal), 0),
+            Outcome::ProposalRefused(rejection) => (46, variant_index(&PROPOSAL_REJECTIONS, &rejection), 0),
             Outcome::BatchRefused {
                 position: step,
                 reason,
-            } => (33, step.into(), position(&STEP_REJECTIONS, &reason)),
+            } => (33, step.into(), variant_index(&STEP_REJECTIONS, &reason)),
         }
     }
 
@@ -161,20 +161,20 @@ impl Outcome {
             3 => Outcome::ConfigUpdated(ConfigId(first)),
             4 => Outcome::ConfigsRemoved(number()?),
             5 => Outcome::CasMismatch,
-            6 => Outcome::GrayRefused(*item_at_position(&GRAY_ERRORS, first)?),
+            6 => Outcome::GrayRefused(*variant_at_index(&GRAY_ERRORS, first)?),
             7 => Outcome::NamespaceDone,
-            8 => Outcome::NamespaceRefused(*item_at_position(&NAMESPACE_REJECTIONS, first)?),
+            8 => Outcome::NamespaceRefused(*variant_at_index(&NAMESPACE_REJECTIONS, first)?),
             9 => Outcome::HistoryTrimmed {
                 rows: number()?,
                 more: second != 0,
             },
             10 => Outcome::FeatureLevel(number()?),
-            11 => Outcome::Refused(*item_at_position(&INVALID_COMMANDS, first)?),
+            11 => Outcome::Refused(*variant_at_index(&INVALID_COMMANDS, first)?),
             12 => Outcome::NamingDone,
-            13 => Outcome::NamingRefused(*item_at_position(&NAMING_REJECTIONS, first)?),
+            13 => Outcome::NamingRefused(*variant_at_index(&NAMING_REJECTIONS, first)?),
             14 => Outcome::NamingChanged(number()?),
             15 => Outcome::AccessDone,
-            16 => Outcome::AccessRefused(*item_at_position(&ACCESS_REJECTIONS, first)?),
+            16 => Outcome::AccessRefused(*variant_at_index(&ACCESS_REJECTIONS, first)?),
             17 => Outcome::Lock(LockOutcome::Held {
                 count: number()?,
                 token: second,
@@ -182,9 +182,9 @@ impl Outcome {
             18 => Outcome::Lock(LockOutcome::Waiting { position: number()? }),
             19 => Outcome::Lock(LockOutcome::Released { count: number()? }),
             20 => Outcome::Lock(LockOutcome::Done),
-            21 => Outcome::Lock(LockOutcome::Refused(*item_at_position(&LOCK_REJECTIONS, first)?)),
+            21 => Outcome::Lock(LockOutcome::Refused(*variant_at_index(&LOCK_REJECTIONS, first)?)),
             30 => Outcome::FollowDone,
-            31 => Outcome::FollowRefused(*item_at_position(&SYNC_REJECTIONS, first)?),
+            31 => Outcome::FollowRefused(*variant_at_index(&SYNC_REJECTIONS, first)?),
             34 => Outcome::ResourceDone,
             35 => Outcome::ResourceRefused,
             32 => Outcome::ConfigsChanged(number()?),
@@ -192,10 +192,10 @@ impl Outcome {
             61 => Outcome::AccessOutdated,
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
-            46 => Outcome::ProposalRefused(*item_at_position(&PROPOSAL_REJECTIONS, first)?),
+            46 => Outcome::ProposalRefused(*variant_at_index(&PROPOSAL_REJECTIONS, first)?),
             33 => Outcome::BatchRefused {
                 position: number()?,
-                reason: *item_at_position(&STEP_REJECTIONS, second)?,
+                reason: *variant_at_index(&STEP_REJECTIONS, second)?,
             },
             _ => return None,
         })
@@ -226,12 +226,12 @@ const ACCESS_REJECTIONS: [access::DirectoryError; 9] = [
     access::DirectoryError::Exists,
     access::DirectoryError::NoUser,
     access::DirectoryError::NoRole,
-    access::DirectoryError::Begun,
+    access::DirectoryError::AlreadyInitialized,
     access::DirectoryError::LastAdministrator,
     access::DirectoryError::TooMany,
     access::DirectoryError::Locked,
     access::DirectoryError::NameTaken,
-    access::DirectoryError::NotBegun,
+    access::DirectoryError::NotInitialized,
 ];
 const LOCK_REJECTIONS: [lock::LockRejection; 3] = [
     lock::LockRejection::Taken,
@@ -240,11 +240,11 @@ const LOCK_REJECTIONS: [lock::LockRejection; 3] = [
 ];
 const SYNC_REJECTIONS: [follow::SyncEditRejection; 3] = [
     follow::SyncEditRejection::Busy,
-    follow::SyncEditRejection::Nothing,
+    follow::SyncEditRejection::NoTask,
     follow::SyncEditRejection::NotEmpty,
 ];
 const STEP_REJECTIONS: [BatchStepError; 5] = [
-    BatchStepError::Unexpected,
+    BatchStepError::PreconditionFailed,
     BatchStepError::Gray(GrayError::TooMany),
     BatchStepError::Gray(GrayError::RuleFormat),
     BatchStepError::Gray(GrayError::RuleVersion),
@@ -254,13 +254,13 @@ const PROPOSAL_REJECTIONS: [ProposalError; 12] = [
     ProposalError::Missing,
     ProposalError::Ended,
     ProposalError::Superseded,
-    ProposalError::NoPerson,
-    ProposalError::Own,
-    ProposalError::TooNew,
+    ProposalError::NotLoggedInUser,
+    ProposalError::SelfApproval,
+    ProposalError::AccountTooNew,
     ProposalError::NotApproved,
     ProposalError::NotAllowed,
     ProposalError::TooMany,
-    ProposalError::NoRight,
+    ProposalError::NoWritePermission,
     ProposalError::TooManyOwn,
     ProposalError::TooManyOpen,
 ];
@@ -270,12 +270,12 @@ const INVALID_COMMANDS: [InvalidCommand; 3] = [
     InvalidCommand::Anonymous,
 ];
 
-fn position<T: PartialEq>(all: &[T], one: &T) -> u64 {
+fn variant_index<T: PartialEq>(all: &[T], one: &T) -> u64 {
     let position = all.iter().position(|other| other == one);
     position.expect("every error variant is listed in its encoding table") as u64
 }
 
-fn item_at_position<T>(all: &[T], position: u64) -> Option<&T> {
+fn variant_at_index<T>(all: &[T], position: u64) -> Option<&T> {
     all.get(usize::try_from(position).ok()?)
 }
 
@@ -316,7 +316,7 @@ mod tests {
             reason,
         }));
         outcomes.extend(PROPOSAL_REJECTIONS.map(Outcome::ProposalRefused));
-        outcomes.extend(LOCK_REJECTIONS.map(|refusal| Outcome::Lock(LockOutcome::Refused(refusal))));
+        outcomes.extend(LOCK_REJECTIONS.map(|rejection| Outcome::Lock(LockOutcome::Refused(rejection))));
         outcomes.extend(ACCESS_REJECTIONS.map(Outcome::AccessRefused));
         outcomes.extend(GRAY_ERRORS.map(Outcome::GrayRefused));
         outcomes.extend(NAMESPACE_REJECTIONS.map(Outcome::NamespaceRefused));

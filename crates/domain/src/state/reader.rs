@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use raft::Index;
-use storage::{SecretHash, StorageError, Tables, TablesView, Verifier};
+use storage::{SecretHashBuilder, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
 use super::digest::Digest;
@@ -58,9 +58,9 @@ pub struct Reader {
     /// The approval rules: which configs can change only through approved proposals.
     rules: ArcSwap<Rules>,
     /// Authors and times of all proposals.
-    ledger: ArcSwap<ProposalIndex>,
+    proposal_index: ArcSwap<ProposalIndex>,
     /// Recent state digests. The mutex is held for a few microseconds at a time.
-    trail: Mutex<DigestHistory>,
+    digest_history: Mutex<DigestHistory>,
 }
 
 impl fmt::Debug for Reader {
@@ -78,7 +78,7 @@ pub(super) struct InMemoryState {
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
     /// The current sync task, if any.
-    followed: ArcSwapOption<SyncTask>,
+    sync_task: ArcSwapOption<SyncTask>,
     documents: ArcSwap<Documents>,
 }
 
@@ -107,8 +107,8 @@ impl Reader {
             level: AtomicU32::new(level),
             reloading: AtomicBool::new(false),
             rules: ArcSwap::default(),
-            ledger: ArcSwap::default(),
-            trail: Mutex::new(trail),
+            proposal_index: ArcSwap::default(),
+            digest_history: Mutex::new(trail),
         }
     }
 
@@ -148,7 +148,7 @@ impl Reader {
     }
 
     fn digest_history(&self) -> MutexGuard<'_, DigestHistory> {
-        self.trail.lock().unwrap_or_else(PoisonError::into_inner)
+        self.digest_history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the stable version of a config.
@@ -219,7 +219,7 @@ impl Reader {
 
     /// Returns the approximate memory usage of all configs and gray versions, in bytes.
     pub fn config_bytes(&self) -> usize {
-        self.view.load().store.bytes()
+        self.view.load().store.memory_bytes()
     }
 
     /// Returns the number of configs with gray versions.
@@ -313,7 +313,7 @@ impl Reader {
         // IDs ascend within a history, so a binary search finds the row.
         while oldest < next {
             let middle = oldest + (next - oldest) / 2;
-            match stored_rows(&tables, key, middle..next).next().transpose()? {
+            match read_history_rows(&tables, key, middle..next).next().transpose()? {
                 Some((sequence, found)) if found.row.id == id => {
                     return self
                         .check_not_reloading(resolve_history_content(&tables, head, sequence, found)?);
@@ -336,7 +336,7 @@ impl Reader {
     ) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
         let head = read_history_head(&tables, key)?;
-        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+        for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.config_id == config {
                 return self.check_not_reloading(resolve_history_content(&tables, head, sequence, found)?);
@@ -352,7 +352,7 @@ impl Reader {
     pub fn history_contains_md5(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
         let tables = self.tables()?;
         let head = read_history_head(&tables, key)?;
-        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+        for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             if found?.1.row.md5 == md5 {
                 return self.check_not_reloading(true);
             }
@@ -367,7 +367,7 @@ impl Reader {
     pub fn history_content(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
         let head = read_history_head(&tables, key)?;
-        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+        for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.md5 == md5 {
                 return self.check_not_reloading(
@@ -400,11 +400,11 @@ impl Reader {
 
     /// Returns the current sync task, from memory.
     pub fn sync_task(&self) -> Option<Arc<SyncTask>> {
-        self.view.load().followed.load_full()
+        self.view.load().sync_task.load_full()
     }
 
     pub(super) fn set_sync_task(&self, task: Option<Arc<SyncTask>>) {
-        self.view.load().followed.store(task);
+        self.view.load().sync_task.store(task);
     }
 
     /// Webhooks, syntax rules and quotas, from memory.
@@ -430,8 +430,8 @@ impl Reader {
     /// sees the changes.
     pub(super) fn publish_changes(
         &self,
-        configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
-        grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
+        configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
+        grays: HashMap<ConfigKey, GrayVersions, SecretHashBuilder>,
         namespaces: Option<Namespaces>,
         access: Option<Directory>,
         applied: Index,
@@ -547,7 +547,7 @@ impl InMemoryState {
             store,
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),
-            followed: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),
+            sync_task: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),
         };
         Ok((view, orphans, digest))
     }
@@ -565,14 +565,14 @@ fn read_history_row(
     head: HistoryHead,
     sequence: u64,
 ) -> Result<Option<ConfigHistoryRow>, ReadError> {
-    match stored_rows(tables, key, sequence..=sequence).next().transpose()? {
+    match read_history_rows(tables, key, sequence..=sequence).next().transpose()? {
         Some((_, stored)) => resolve_history_content(tables, head, sequence, stored),
         None => Ok(None),
     }
 }
 
 /// Reads the history rows with these sequence numbers, skipping rows lost to corruption.
-fn stored_rows<'a>(
+fn read_history_rows<'a>(
     tables: &'a TablesView,
     key: &'a ConfigKey,
     sequences: impl Iterator<Item = u64> + 'a,
@@ -609,9 +609,9 @@ fn next_stable_content(
     key: &ConfigKey,
     later: Range<u64>,
 ) -> Result<Option<(Md5, Bytes)>, ReadError> {
-    for found in stored_rows(tables, key, later) {
+    for found in read_history_rows(tables, key, later) {
         let StoredHistory { row, content_follows } = found?.1;
-        if row.variant == VersionSelector::Formal && !content_follows {
+        if row.version == VersionSelector::Formal && !content_follows {
             return Ok(Some((row.md5, row.content)));
         }
     }

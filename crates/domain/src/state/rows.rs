@@ -78,7 +78,7 @@ pub(super) use crate::kinds::tables::{
 
 /// Description of these tables for storage repairs.
 pub const LAYOUT: StateLayout = StateLayout {
-    dispensable: DISCARDABLE_TABLES,
+    discardable: DISCARDABLE_TABLES,
     membership: Some(|tables| {
         let row = tables
             .get(MEMBERSHIP, SINGLETON_KEY)?
@@ -493,7 +493,7 @@ pub(super) struct StoredHistory {
 /// Imported rows always include their content, because the source registry may be missing changes between them.
 pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool) -> wire::HistoryRow {
     let content_follows =
-        is_own && row.operation == Operation::Insert && row.variant == VersionSelector::Formal;
+        is_own && row.operation == Operation::Insert && row.version == VersionSelector::Formal;
     let operation = match row.operation {
         Operation::Insert => wire::Operation::Insert,
         Operation::Update => wire::Operation::Update,
@@ -509,7 +509,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
         nid: row.id.0,
         config_id: row.config_id.0,
         operation: operation.into(),
-        variant: version_selector_to_wire(&row.variant),
+        variant: version_selector_to_wire(&row.version),
         content: if content_follows {
             Bytes::new()
         } else {
@@ -525,7 +525,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
         message: row.message.to_string(),
         day,
         content_follows,
-        more: row.is_whole.then(|| extra_attributes_to_wire(&row.attributes)),
+        more: row.has_all_attributes.then(|| extra_attributes_to_wire(&row.attributes)),
         release: row.release,
     }
 }
@@ -554,7 +554,7 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
     };
     let wrong = |error: CommandError| row_error(table)(error);
     let content_follows = row.content_follows;
-    let is_whole = row.more.is_some();
+    let has_all_attributes = row.more.is_some();
     let attributes =
         attributes_from_wire(row.r#type, row.app_name, row.encrypted_data_key, row.more).map_err(wrong)?;
     let row = ConfigHistoryRow {
@@ -562,11 +562,11 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
         key: key.clone(),
         config_id: ConfigId(row.config_id),
         operation,
-        variant: version_selector_from_wire(row.variant).map_err(wrong)?,
+        version: version_selector_from_wire(row.variant).map_err(wrong)?,
         md5: md5_from_wire(&row.md5).map_err(wrong)?,
         content: row.content,
         attributes,
-        is_whole,
+        has_all_attributes,
         at_ms: row.at_ms,
         user: row.user.into(),
         ip: row.ip.into(),
@@ -609,8 +609,8 @@ fn read_trailing_number(key: &[u8], at: usize, table: &'static str) -> Result<u6
 }
 
 fn row_error<E: ToString>(table: &'static str) -> impl Fn(E) -> RowError {
-    move |why| RowError {
+    move |reason| RowError {
         table,
-        why: why.to_string(),
+        why: reason.to_string(),
     }
 }

@@ -31,7 +31,7 @@ use super::*;
 use crate::access::VisibilityFilter;
 use crate::config::{
     Client, ConfigId, GrayError, GrayVersions, Pattern, Publish, Query, Removal, SelectedVersion,
-    VersionSelector, Versions,
+    VersionSelector, ConfigVersionMd5s,
 };
 use crate::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use crate::namespace::{NamespaceData, NamespaceError};
@@ -96,24 +96,24 @@ fn events_report_visible_changes_in_log_order() {
         log.command(publish_command("d", "one", 2)),
         log.command(publish_command("d", "two", 3)),
         log.command(Command::ConfigPut(Box::new(Publish {
-            variant: VersionSelector::beta("10.0.0.1"),
+            version: VersionSelector::beta("10.0.0.1"),
             ..Publish::new(key("d"), "beta", authorship(4))
         }))),
         log.command(Command::ConfigRemove(Removal {
             key: key("d"),
-            variant: None,
+            gray_name: None,
             authorship: authorship(5),
         })),
         log.command(Command::ConfigRemove(Removal {
             key: key("d"),
-            variant: None,
+            gray_name: None,
             authorship: authorship(6),
         })),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
     let beta = node.reader().gray_versions(&key("d"));
     let none = GrayVersions::default;
-    let versions = |content: Option<&str>, grays| Versions {
+    let versions = |content: Option<&str>, grays| ConfigVersionMd5s {
         formal: content.map(|content| Md5::of(content.as_bytes())),
         grays,
     };
@@ -167,7 +167,7 @@ fn removal_by_id_skips_recreated_config() {
         &mut log,
         Command::ConfigRemove(Removal {
             key: key("d"),
-            variant: None,
+            gray_name: None,
             authorship: authorship(2),
         }),
     );
@@ -196,16 +196,16 @@ fn run_and_assert_accepted(node: &mut Node, log: &mut Log, command: Command) {
 #[test]
 fn invalid_gray_rule_and_eleventh_gray_version_are_rejected() {
     let (mut node, mut log) = Node::with_session();
-    let gray = |variant| {
+    let gray = |version| {
         Command::ConfigPut(Box::new(Publish {
-            variant,
+            version,
             ..Publish::new(key("d"), "gray", authorship(1))
         }))
     };
-    let refused = Outcome::GrayRefused(GrayError::RuleFormat);
+    let rejected = Outcome::GrayRefused(GrayError::RuleFormat);
     assert_eq!(
         run_command(&mut node, &mut log, gray(VersionSelector::beta(" "))),
-        refused
+        rejected
     );
     for number in 0..10 {
         let outcome = run_command(

@@ -6,9 +6,9 @@ use super::*;
 /// Line, column and reason of the first error.
 fn first_syntax_error(format: Format, text: &str) -> (usize, usize, String) {
     let SyntaxError {
-        line, column, why, ..
+        line, column, reason, ..
     } = check(format, text).expect_err(text);
-    (line, column, why)
+    (line, column, reason)
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     }
     let source = Source::new(text);
     let has_failed = Cell::new(false);
-    let mut tables = Tables::new(source, &has_failed);
+    let mut tables = KeyValidator::new(source, &has_failed);
     let mut first = None;
     let mut note = |error: ParseError| {
         has_failed.set(true);
@@ -71,7 +71,7 @@ enum Node {
 }
 
 /// The keys defined so far. Values are checked, but not stored.
-struct Tables<'s> {
+struct KeyValidator<'s> {
     source: Source<'s>,
     /// Whether an error has occurred. The parser continues, but only the first error is reported.
     has_failed: &'s Cell<bool>,
@@ -81,7 +81,7 @@ struct Tables<'s> {
     /// The table of the last header.
     table: usize,
     /// The enclosing arrays (`None`) and inline tables, innermost last.
-    around: Vec<Option<usize>>,
+    enclosing: Vec<Option<usize>>,
     /// The key that is being read, with its parts.
     path: Vec<(Cow<'s, str>, Span)>,
     /// Whether the current key has more than [`KEY_PARTS_MAX`] parts.
@@ -90,15 +90,15 @@ struct Tables<'s> {
 
 type TomlResult<T> = Result<T, ParseError>;
 
-impl<'s> Tables<'s> {
-    fn new(source: Source<'s>, has_failed: &'s Cell<bool>) -> Tables<'s> {
-        Tables {
+impl<'s> KeyValidator<'s> {
+    fn new(source: Source<'s>, has_failed: &'s Cell<bool>) -> KeyValidator<'s> {
+        KeyValidator {
             source,
             has_failed,
             nodes: vec![Node::Table { is_defined: true }],
             keys: HashMap::new(),
             table: 0,
-            around: Vec::new(),
+            enclosing: Vec::new(),
             path: Vec::new(),
             is_long: false,
         }
@@ -199,7 +199,7 @@ impl<'s> Tables<'s> {
     }
 
     fn begin_value(&mut self) -> TomlResult<()> {
-        let table = self.around.last().copied().flatten().unwrap_or(self.table);
+        let table = self.enclosing.last().copied().flatten().unwrap_or(self.table);
         let Some((parent, name, at)) = self.resolve_parent_table(table, false)? else {
             return Ok(());
         };
@@ -211,8 +211,8 @@ impl<'s> Tables<'s> {
     }
 }
 
-fn parse_error(why: &'static str, at: Span) -> ParseError {
-    ParseError::new(why).with_unexpected(at)
+fn parse_error(reason: &'static str, at: Span) -> ParseError {
+    ParseError::new(reason).with_unexpected(at)
 }
 
 fn report_error(done: TomlResult<()>, errors: &mut dyn ErrorSink) {
@@ -221,7 +221,7 @@ fn report_error(done: TomlResult<()>, errors: &mut dyn ErrorSink) {
     }
 }
 
-impl EventReceiver for Tables<'_> {
+impl EventReceiver for KeyValidator<'_> {
     fn std_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) {
         self.clear_key();
     }
@@ -240,21 +240,21 @@ impl EventReceiver for Tables<'_> {
 
     fn inline_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) -> bool {
         let table = self.add_node(Node::Table { is_defined: true });
-        self.around.push(Some(table));
-        self.around.len() <= DEPTH_MAX
+        self.enclosing.push(Some(table));
+        self.enclosing.len() <= DEPTH_MAX
     }
 
     fn inline_table_close(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        self.around.pop();
+        self.enclosing.pop();
     }
 
     fn array_open(&mut self, _: Span, _: &mut dyn ErrorSink) -> bool {
-        self.around.push(None);
-        self.around.len() <= DEPTH_MAX
+        self.enclosing.push(None);
+        self.enclosing.len() <= DEPTH_MAX
     }
 
     fn array_close(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        self.around.pop();
+        self.enclosing.pop();
     }
 
     fn simple_key(&mut self, span: Span, encoding: Option<Encoding>, errors: &mut dyn ErrorSink) {

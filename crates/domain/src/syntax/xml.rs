@@ -26,11 +26,11 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         Err(error) if !is_tolerated_by_applications(&error, text) => {
             let at = error.pos();
             let whole = error.to_string().replace(COLON_PLACEHOLDER, ":");
-            let why = whole.rsplit_once(" at ").map_or(&*whole, |(why, _)| why);
+            let reason = whole.rsplit_once(" at ").map_or(&*whole, |(reason, _)| reason);
             Err(PositionedError {
                 line: at.row.try_into().unwrap_or(usize::MAX),
                 column: at.col.try_into().unwrap_or(usize::MAX),
-                why: why.to_owned(),
+                reason: reason.to_owned(),
             })
         }
         _ => Ok(()),

@@ -21,11 +21,11 @@ struct SourcePosition {
 }
 
 impl SourcePosition {
-    fn error(self, why: impl Into<String>) -> PositionedError {
+    fn error(self, reason: impl Into<String>) -> PositionedError {
         PositionedError {
             line: self.line + 1,
             column: self.column + 1,
-            why: why.into(),
+            reason: reason.into(),
         }
     }
 }

@@ -6,15 +6,15 @@ use crate::platform;
 
 /// The lowest cgroup memory limit of this process, capped at the physical memory. 0 if neither is known.
 pub fn memory_bytes() -> usize {
-    let bytes = lowest_limit(|path| platform::read_kernel_file(path));
+    let bytes = lowest_memory_limit(|path| platform::read_kernel_file(path));
     bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 
-fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
-    let machine = read(Path::new("/proc/meminfo")).and_then(|text| total_bytes(&text));
+fn lowest_memory_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let machine = read(Path::new("/proc/meminfo")).and_then(|text| parse_total_memory(&text));
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let mut limits = Vec::from_iter(machine);
-    for (root, group, file) in groups.lines().filter_map(memory_cgroup) {
+    for (root, group, file) in groups.lines().filter_map(parse_memory_cgroup) {
         // A limit also applies to all descendant cgroups. In a container, the process's cgroup may be mounted as the
         // root.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
@@ -27,7 +27,7 @@ fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
 }
 
 /// Parses lines in the meminfo format of proc(5): `MemTotal:       16384 kB`.
-fn total_bytes(meminfo: &str) -> Option<u64> {
+fn parse_total_memory(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
     kib.checked_mul(1_024)
@@ -35,7 +35,7 @@ fn total_bytes(meminfo: &str) -> Option<u64> {
 
 /// Parses a line in the format of cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the name of
 /// the limit file.
-fn memory_cgroup(line: &str) -> Option<(&'static str, &str, &'static str)> {
+fn parse_memory_cgroup(line: &str) -> Option<(&'static str, &str, &'static str)> {
     let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
     if controllers.is_empty() {
         return Some(("/sys/fs/cgroup", path, "memory.max"));
@@ -51,7 +51,7 @@ mod tests {
     const MEMINFO_FIXTURE: (&str, &str) = ("/proc/meminfo", "MemTotal:       8000 kB\nMemFree: 1 kB\n");
 
     fn limit_from_files(files: &[(&str, &str)]) -> Option<u64> {
-        lowest_limit(|path| {
+        lowest_memory_limit(|path| {
             let found = files.iter().find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned())
         })

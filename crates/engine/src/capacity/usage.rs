@@ -58,7 +58,7 @@ impl LimitUsage {
 
 /// Returns a notice for operators if the remaining members could not absorb the clients of a failed member. `members`
 /// contains the ID and usage of each member. Also returns `None` if a member has not reported its usage.
-pub fn lost_node_notice(members: &[(u64, &[LimitUsage])]) -> Option<String> {
+pub fn failover_capacity_notice(members: &[(u64, &[LimitUsage])]) -> Option<String> {
     if members.len() < 2 {
         return None;
     }
@@ -84,11 +84,11 @@ pub fn lost_node_notice(members: &[(u64, &[LimitUsage])]) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn lost_node_notice_for_connections(connections: &[(usize, usize)]) -> Option<String> {
+    fn failover_notice_for_connections(connections: &[(usize, usize)]) -> Option<String> {
         let share = |(used, max): &(usize, usize)| [LimitUsage::new(LimitUsage::CONNECTIONS, *used, *max)];
         let shares: Vec<[LimitUsage; 1]> = connections.iter().map(share).collect();
         let members: Vec<(u64, &[LimitUsage])> = (1..).zip(shares.iter().map(|shares| &shares[..])).collect();
-        lost_node_notice(&members)
+        failover_capacity_notice(&members)
     }
 
     #[test]
@@ -109,24 +109,24 @@ mod tests {
     #[test]
     fn remaining_nodes_must_absorb_clients_of_any_node() {
         assert_eq!(
-            lost_node_notice_for_connections(&[(60, 100), (70, 100), (70, 100)]),
+            failover_notice_for_connections(&[(60, 100), (70, 100), (70, 100)]),
             None
         );
-        let equal = lost_node_notice_for_connections(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
+        let equal = failover_notice_for_connections(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
         assert!(
             equal.starts_with(
                 "if node 2 fails, the other nodes do not have enough capacity for its connections"
             )
         );
         let unequal =
-            lost_node_notice_for_connections(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
+            failover_notice_for_connections(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
         assert!(unequal.starts_with("if node 3 fails"), "{unequal}");
-        assert_eq!(lost_node_notice_for_connections(&[(99, 100)]), None);
+        assert_eq!(failover_notice_for_connections(&[(99, 100)]), None);
     }
 
     #[test]
     fn no_notice_if_member_usage_is_unknown() {
         let full = [LimitUsage::new(LimitUsage::CONNECTIONS, 100, 100)];
-        assert_eq!(lost_node_notice(&[(1, &full), (2, &full), (3, &[])]), None);
+        assert_eq!(failover_capacity_notice(&[(1, &full), (2, &full), (3, &[])]), None);
     }
 }

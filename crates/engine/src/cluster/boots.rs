@@ -65,32 +65,32 @@ struct BootList {
 }
 
 struct KnownBoot {
-    start: BootRecord,
+    record: BootRecord,
     /// Time of the process's most recent connection.
-    seen: Instant,
+    last_seen: Instant,
     /// The process's advertised address, and its connections to this node. Both are empty if the entry was loaded from
     /// an earlier run of this node.
     address: String,
-    visits: Vec<Weak<InboundConnection>>,
+    connections: Vec<Weak<InboundConnection>>,
 }
 
 impl std::fmt::Debug for KnownBoot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:?}", self.start)
+        write!(f, "{:?}", self.record)
     }
 }
 
 impl KnownBoots {
     /// Creates the list from the boots that an earlier process of this node has stored.
     pub fn new(known: Vec<BootRecord>) -> KnownBoots {
-        let known = known.into_iter().take(KNOWN_BOOTS_MAX).map(|start| {
+        let known = known.into_iter().take(KNOWN_BOOTS_MAX).map(|record| {
             let known = KnownBoot {
-                start,
-                seen: clock::now(),
+                record,
+                last_seen: clock::now(),
                 address: String::new(),
-                visits: Vec::new(),
+                connections: Vec::new(),
             };
-            ((start.node, start.incarnation), known)
+            ((record.node, record.incarnation), known)
         });
         KnownBoots(Arc::new(BootList {
             known: Mutex::new(known.collect()),
@@ -100,13 +100,13 @@ impl KnownBoots {
 
     /// All known boots, ordered by node.
     pub fn list(&self) -> Vec<BootRecord> {
-        self.lock().values().map(|known| known.start).collect()
+        self.lock().values().map(|known| known.record).collect()
     }
 
     /// Boot number and process number of a member's newest boot.
     pub(super) fn newest_boot(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
         let known = self.lock();
-        let start = known.get(&(node, incarnation))?.start;
+        let start = known.get(&(node, incarnation))?.record;
         Some((start.boot, start.process))
     }
 
@@ -127,12 +127,12 @@ impl KnownBoots {
             self.record(visit, caller);
             return Ok(());
         };
-        for visit in other.visits.iter().rev().filter_map(Weak::upgrade) {
+        for visit in other.connections.iter().rev().filter_map(Weak::upgrade) {
             match visit.responds_to_ping().await {
                 Some(true) => {
-                    return Err(HandshakeRejection::Twice {
+                    return Err(HandshakeRejection::DuplicateProcess {
                         node: start.node,
-                        boot: other.start.boot,
+                        boot: other.record.boot,
                         address: other.address,
                         remote: visit.remote().ip().to_string(),
                     });
@@ -143,11 +143,11 @@ impl KnownBoots {
                 None => {}
             }
         }
-        if start.boot <= other.start.boot {
-            return Err(HandshakeRejection::OldCopy {
+        if start.boot <= other.record.boot {
+            return Err(HandshakeRejection::StaleDataDirectory {
                 node: start.node,
                 boot: start.boot,
-                seen: other.start.boot,
+                seen: other.record.boot,
             });
         }
         self.record(visit, caller);
@@ -158,44 +158,44 @@ impl KnownBoots {
     fn conflicting_process(&self, start: BootRecord) -> Option<KnownBoot> {
         let known = self.lock();
         let known = known.get(&(start.node, start.incarnation))?;
-        (known.start != start).then(|| KnownBoot {
-            start: known.start,
-            seen: known.seen,
+        (known.record != start).then(|| KnownBoot {
+            record: known.record,
+            last_seen: known.last_seen,
             address: known.address.clone(),
-            visits: known.visits.clone(),
+            connections: known.connections.clone(),
         })
     }
 
     fn record(&self, visit: &Arc<InboundConnection>, caller: &Identity) {
-        let start = BootRecord::from_identity(caller);
-        let key = (start.node, start.incarnation);
+        let record = BootRecord::from_identity(caller);
+        let key = (record.node, record.incarnation);
         let mut all = self.lock();
         if all.len() >= KNOWN_BOOTS_MAX && !all.contains_key(&key) {
             let oldest = all
                 .iter()
-                .min_by_key(|(_, known)| known.seen)
+                .min_by_key(|(_, known)| known.last_seen)
                 .map(|(key, _)| *key);
             oldest.and_then(|oldest| all.remove(&oldest));
         }
         let before = all.remove(&key);
-        let is_new = before.as_ref().is_none_or(|before| before.start != start);
-        let mut visits = Vec::new();
-        for earlier in before.into_iter().flat_map(|before| before.visits) {
+        let is_new = before.as_ref().is_none_or(|before| before.record != record);
+        let mut connections = Vec::new();
+        for earlier in before.into_iter().flat_map(|before| before.connections) {
             let Some(open) = earlier.upgrade() else { continue };
             if is_new {
                 // This connection belongs to the previous process, which has exited or did not respond in time. Its
                 // messages must not be accepted alongside those of the new process.
                 open.close();
             } else {
-                visits.push(earlier);
+                connections.push(earlier);
             }
         }
-        visits.push(Arc::downgrade(visit));
+        connections.push(Arc::downgrade(visit));
         let known = KnownBoot {
-            start,
-            seen: clock::now(),
+            record,
+            last_seen: clock::now(),
             address: caller.address.clone(),
-            visits,
+            connections,
         };
         all.insert(key, known);
         drop(all);
@@ -213,10 +213,10 @@ impl KnownBoots {
 }
 
 /// The operator warning about a rejected caller. `None` unless the caller was rejected because of a boot conflict.
-pub fn boot_conflict_warning(caller: &PeerIdentity, refused: &HandshakeRejection) -> Option<String> {
+pub fn boot_conflict_warning(caller: &PeerIdentity, rejected: &HandshakeRejection) -> Option<String> {
     let (node, boot, from) = (caller.identity.node_id, caller.identity.boot, caller.remote.ip());
-    match refused {
-        HandshakeRejection::Twice {
+    match rejected {
+        HandshakeRejection::DuplicateProcess {
             boot: kept,
             address,
             remote,
@@ -228,7 +228,7 @@ pub fn boot_conflict_warning(caller: &PeerIdentity, refused: &HandshakeRejection
              directory. Do not remove node {node}",
             caller.identity.address
         )),
-        HandshakeRejection::OldCopy { seen, .. } => Some(format!(
+        HandshakeRejection::StaleDataDirectory { seen, .. } => Some(format!(
             "node {node} (connecting from {from}) was started on an outdated copy of its data directory: it reports \
              start count {boot}, but previously reported {seen}. It restarts automatically and receives its data from \
              the other nodes. If its status is not `ok` within a minute, check its log"

@@ -16,7 +16,7 @@ use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
-    refusal_to_proto, space_from_number, space_to_number,
+    refusal_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
 };
 use crate::capacity::LimitUsage;
 use proto::cluster as pb;
@@ -33,9 +33,9 @@ pub enum Call {
     /// Transfers leadership to the given node, or to the most suitable one.
     Transfer(Option<NodeId>),
     /// Requests the node's identity and its view of the membership.
-    WhoAreYou,
+    Identify,
     /// A peer query for the service layer. The bytes are opaque to this module.
-    Ask(Bytes),
+    Query(Bytes),
 }
 
 impl Call {
@@ -44,8 +44,8 @@ impl Call {
     pub fn is_allowed_for_caller(&self, kind: CallerKind) -> bool {
         match kind {
             CallerKind::Member => true,
-            CallerKind::Joiner => matches!(self, Call::Join(_) | Call::WhoAreYou),
-            CallerKind::Operator => !matches!(self, Call::Join(_) | Call::Ask(_)),
+            CallerKind::Joiner => matches!(self, Call::Join(_) | Call::Identify),
+            CallerKind::Operator => !matches!(self, Call::Join(_) | Call::Query(_)),
         }
     }
 }
@@ -57,9 +57,9 @@ pub enum CallReply {
     Done(MembershipChange),
     /// Response to [`Call::Status`].
     Status(Box<StatusReport>),
-    /// Response to [`Call::WhoAreYou`].
-    Presence(NodePresence),
-    /// Response to [`Call::Ask`].
+    /// Response to [`Call::Identify`].
+    Presence(NodeDescription),
+    /// Response to [`Call::Query`].
     Answer(Bytes),
     /// The call was rejected and will not be executed later.
     Refused(CallRejection),
@@ -78,7 +78,7 @@ pub struct MembershipChange {
 
 /// Identity of a node and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodePresence {
+pub struct NodeDescription {
     /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
@@ -102,12 +102,12 @@ pub struct StatusReport {
     /// Messages about actions that an operator must take by a deadline. Nothing has failed yet.
     pub notices: Vec<String>,
     /// The node's usage of each limit. Versions before 0.4 do not report it.
-    pub shares: Vec<LimitUsage>,
+    pub limit_usage: Vec<LimitUsage>,
     /// Description of where the node serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
     /// Set when another node reported that it was recovered as a new cluster, while this node still belongs to the
     /// previous cluster. Contains a human-readable message.
-    pub left_behind: Option<String>,
+    pub recovered_peer_warning: Option<String>,
     /// Members whose data has diverged from that of other members, as far as the node knows.
     pub divergences: Vec<Divergence>,
     /// Whether the node's state is up to date. Versions before 0.5 do not report it.
@@ -121,7 +121,7 @@ pub struct StatusReport {
 #[error("{sentence}")]
 pub struct CallRejection {
     /// The machine-readable reason.
-    pub why: CallRejectionReason,
+    pub reason: CallRejectionReason,
     /// The human-readable reason: what is wrong and what to do next.
     pub sentence: String,
 }
@@ -143,9 +143,9 @@ pub enum CallRejectionReason {
 
 impl CallReply {
     /// Creates a [`CallReply::Refused`].
-    pub fn rejection(why: CallRejectionReason, sentence: impl Into<String>) -> CallReply {
+    pub fn rejection(reason: CallRejectionReason, sentence: impl Into<String>) -> CallReply {
         CallReply::Refused(CallRejection {
-            why,
+            reason,
             sentence: sentence.into(),
         })
     }
@@ -171,8 +171,8 @@ impl Call {
             Call::Transfer(to) => pb::call::Body::Transfer(pb::Transfer {
                 to: to.map_or(0, |id| id.0),
             }),
-            Call::WhoAreYou => pb::call::Body::WhoAreYou(pb::Empty {}),
-            Call::Ask(question) => pb::call::Body::Ask(question.clone()),
+            Call::Identify => pb::call::Body::WhoAreYou(pb::Empty {}),
+            Call::Query(question) => pb::call::Body::Ask(question.clone()),
         };
         pb::Call { body: Some(body) }.encode_to_vec()
     }
@@ -188,8 +188,8 @@ impl Call {
             pb::call::Body::Transfer(transfer) => {
                 Call::Transfer((transfer.to != 0).then_some(NodeId(transfer.to)))
             }
-            pb::call::Body::WhoAreYou(pb::Empty {}) => Call::WhoAreYou,
-            pb::call::Body::Ask(question) => Call::Ask(question),
+            pb::call::Body::WhoAreYou(pb::Empty {}) => Call::Identify,
+            pb::call::Body::Ask(question) => Call::Query(question),
         })
     }
 }
@@ -207,8 +207,8 @@ impl CallReply {
                 identity: Some(presence.identity.to_proto()),
                 configuration: Some(configuration_to_proto(&presence.configuration)),
             }),
-            CallReply::Answer(answer) => pb::call_reply::Body::Told(answer.clone()),
-            CallReply::Refused(refused) => pb::call_reply::Body::Refused(rejection_to_proto(refused)),
+            CallReply::Answer(response) => pb::call_reply::Body::Told(response.clone()),
+            CallReply::Refused(rejected) => pb::call_reply::Body::Refused(rejection_to_proto(rejected)),
         };
         pb::CallReply { body: Some(body) }.encode_to_vec()
     }
@@ -223,12 +223,12 @@ impl CallReply {
                 configuration: membership_from_proto(done.configuration)?,
             }),
             pb::call_reply::Body::Status(status) => CallReply::Status(Box::new(status_from_proto(status)?)),
-            pb::call_reply::Body::Presence(presence) => CallReply::Presence(NodePresence {
+            pb::call_reply::Body::Presence(presence) => CallReply::Presence(NodeDescription {
                 identity: identity_from_proto(presence.identity)?,
                 configuration: membership_from_proto(presence.configuration)?,
             }),
-            pb::call_reply::Body::Told(answer) => CallReply::Answer(answer),
-            pb::call_reply::Body::Refused(refused) => CallReply::Refused(rejection_from_proto(refused)?),
+            pb::call_reply::Body::Told(response) => CallReply::Answer(response),
+            pb::call_reply::Body::Refused(rejected) => CallReply::Refused(rejection_from_proto(rejected)?),
         })
     }
 }
@@ -243,18 +243,18 @@ fn membership_from_proto(configuration: Option<pb::Configuration>) -> Result<Con
     configuration_from_proto(configuration.unwrap_or_default()).ok_or(CallDecodeError::Malformed)
 }
 
-fn rejection_to_proto(refused: &CallRejection) -> pb::CallRefused {
+fn rejection_to_proto(rejected: &CallRejection) -> pb::CallRefused {
     let mut result = pb::CallRefused {
-        sentence: refused.sentence.clone(),
+        sentence: rejected.sentence.clone(),
         ..Default::default()
     };
-    result.kind = match &refused.why {
+    result.kind = match &rejected.reason {
         CallRejectionReason::NotLeader(leader) => {
             result.leader = leader.as_ref().map(member_to_proto);
             1
         }
-        CallRejectionReason::Core(refusal) => {
-            result.refusal = Some(refusal_to_proto(*refusal));
+        CallRejectionReason::Core(rejection) => {
+            result.refusal = Some(refusal_to_proto(*rejection));
             2
         }
         CallRejectionReason::Unavailable => 3,
@@ -265,23 +265,23 @@ fn rejection_to_proto(refused: &CallRejection) -> pb::CallRefused {
 }
 
 /// A reason added by a newer version is decoded as [`CallRejectionReason::Unavailable`], and its message is preserved.
-fn rejection_from_proto(refused: pb::CallRefused) -> Result<CallRejection, CallDecodeError> {
-    let why = match refused.kind {
-        1 => CallRejectionReason::NotLeader(match refused.leader {
+fn rejection_from_proto(rejected: pb::CallRefused) -> Result<CallRejection, CallDecodeError> {
+    let reason = match rejected.kind {
+        1 => CallRejectionReason::NotLeader(match rejected.leader {
             None => None,
             Some(leader) => Some(member_from_proto(leader).ok_or(CallDecodeError::Malformed)?),
         }),
-        2 => refused
+        2 => rejected
             .refusal
-            .and_then(|refusal| refusal_from_proto(&refusal))
+            .and_then(|rejection| refusal_from_proto(&rejection))
             .map_or(CallRejectionReason::Unavailable, CallRejectionReason::Core),
         4 => CallRejectionReason::NotAllowed,
         5 => CallRejectionReason::UnknownCall,
         _ => CallRejectionReason::Unavailable,
     };
     Ok(CallRejection {
-        why,
-        sentence: refused.sentence,
+        reason,
+        sentence: rejected.sentence,
     })
 }
 
@@ -307,7 +307,7 @@ fn role_from_number(number: u32) -> Option<RoleKind> {
 }
 
 fn status_to_proto(report: &StatusReport) -> pb::Status {
-    let shares = report.shares.iter().cloned();
+    let shares = report.limit_usage.iter().cloned();
     let status = &report.status;
     pb::Status {
         identity: Some(report.identity.to_proto()),
@@ -323,7 +323,7 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
         configuration: Some(configuration_to_proto(&status.configuration)),
         uncommitted_bytes: status.uncommitted_bytes as u64,
         peers: status.peers.iter().map(peer_to_proto).collect(),
-        space: space_to_number(report.space),
+        space: disk_space_level_to_proto(report.space),
         failure: report.failure.clone().unwrap_or_default(),
         conflict: status.conflict.map(|conflict| pb::Conflict {
             index: conflict.index.0,
@@ -347,14 +347,14 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
                 last_term: log.last.term.0,
             })
             .collect(),
-        left_behind: report.left_behind.clone().unwrap_or_default(),
+        left_behind: report.recovered_peer_warning.clone().unwrap_or_default(),
         divergences: report.divergences.iter().map(Divergence::to_proto).collect(),
     }
 }
 
 fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError> {
     let identity = identity_from_proto(status.identity)?;
-    let space = space_from_number(status.space).ok_or(CallDecodeError::Unknown)?;
+    let space = disk_space_level_from_proto(status.space).ok_or(CallDecodeError::Unknown)?;
     let divergences = status.divergences.iter().map(Divergence::from_proto).collect();
     let core = Status {
         term: Term(status.term),
@@ -388,7 +388,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
         failure: (!status.failure.is_empty()).then_some(status.failure),
         warnings: status.warnings,
         notices: status.notices,
-        shares: shares
+        limit_usage: shares
             .map(|pb::Share { of, used, max }| LimitUsage { of, used, max })
             .collect(),
         dns: (!status.dns.is_empty()).then_some(status.dns),
@@ -404,7 +404,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
                 },
             })
             .collect(),
-        left_behind: (!status.left_behind.is_empty()).then_some(status.left_behind),
+        recovered_peer_warning: (!status.left_behind.is_empty()).then_some(status.left_behind),
         divergences,
     })
 }
@@ -418,7 +418,7 @@ fn peer_to_proto(peer: &PeerStatus) -> pb::PeerStatus {
         in_snapshot: peer.in_snapshot,
         active: peer.active,
         suspect: peer.suspect,
-        space: space_to_number(peer.space),
+        space: disk_space_level_to_proto(peer.space),
     }
 }
 
@@ -431,7 +431,7 @@ fn peer_from_proto(peer: &pb::PeerStatus) -> Result<PeerStatus, CallDecodeError>
         in_snapshot: peer.in_snapshot,
         active: peer.active,
         suspect: peer.suspect,
-        space: space_from_number(peer.space).ok_or(CallDecodeError::Unknown)?,
+        space: disk_space_level_from_proto(peer.space).ok_or(CallDecodeError::Unknown)?,
     })
 }
 

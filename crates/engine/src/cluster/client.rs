@@ -19,15 +19,15 @@ use super::stream::{StreamError, read_all, send_all};
 pub struct PeerClient {
     send: SendRequest<Bytes>,
     connection: Connection<PeerStream, Bytes>,
-    door: PeerIdentity,
+    server: PeerIdentity,
 }
 
-/// Reason why a call got no response. Except for [`CallError::Unanswered`], the call was not executed.
+/// Reason why a call got no response. Except for [`CallError::NoResponse`], the call was not executed.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
     /// The connection failed or the call timed out. The call may still have been executed. All calls are safe to retry.
     #[error("node {node} did not respond: the request may have been executed, and is safe to retry")]
-    Unanswered {
+    NoResponse {
         /// ID of the node that did not respond.
         node: u64,
     },
@@ -36,7 +36,7 @@ pub enum CallError {
     Dial(#[from] DialError),
     /// The node does not support calls, or this version cannot decode its response.
     #[error("failed to decode the response of the node (check that the node versions are compatible): {0}")]
-    Answer(#[from] CallDecodeError),
+    InvalidResponse(#[from] CallDecodeError),
 }
 
 impl PeerClient {
@@ -53,19 +53,19 @@ impl PeerClient {
         let PeerConnection {
             send,
             connection,
-            door,
-            clear_text: _,
+            server,
+            plaintext_reason: _,
         } = dial(address, credentials, target, within).await?;
         Ok(PeerClient {
             send,
             connection,
-            door,
+            server,
         })
     }
 
     /// Identity of the remote node.
     pub fn server_identity(&self) -> &PeerIdentity {
-        &self.door
+        &self.server
     }
 
     /// Sends a call and waits for the response.
@@ -92,8 +92,8 @@ impl PeerClient {
         };
         match timeout(within, work).await {
             Ok(Ok(bytes)) => Ok(CallReply::decode(&bytes)?),
-            Ok(Err(_)) | Err(_) => Err(CallError::Unanswered {
-                node: self.door.identity.node_id.0,
+            Ok(Err(_)) | Err(_) => Err(CallError::NoResponse {
+                node: self.server.identity.node_id.0,
             }),
         }
     }

@@ -35,7 +35,7 @@ pub struct Credentials {
     /// Identity of the caller.
     pub identity: Identity,
     /// The latest known boot of each other node, see [`KnownBoots`].
-    pub(super) starts: KnownBoots,
+    pub(super) known_boots: KnownBoots,
     is_local: LocalAddressCheck,
 }
 
@@ -46,7 +46,7 @@ impl Credentials {
             token,
             kind,
             identity,
-            starts: KnownBoots::new(Vec::new()),
+            known_boots: KnownBoots::new(Vec::new()),
             is_local: is_loopback,
         }
     }
@@ -55,7 +55,7 @@ impl Credentials {
     /// node.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> Credentials {
-        self.starts = starts;
+        self.known_boots = starts;
         self
     }
 
@@ -157,10 +157,10 @@ pub(super) struct PeerConnection {
     /// Drives the connection: nothing is sent or received unless this is polled.
     pub(super) connection: Connection<PeerStream, Bytes>,
     /// Identity of the remote node.
-    pub(super) door: PeerIdentity,
+    pub(super) server: PeerIdentity,
     /// The reason why TLS could not be used. Set if the connection is plaintext although this node prefers TLS and the
     /// peer has a certificate.
-    pub(super) clear_text: Option<String>,
+    pub(super) plaintext_reason: Option<String>,
 }
 
 /// Connects to `address` (`host:port`) with a timeout. A host name is resolved again on each attempt.
@@ -211,9 +211,9 @@ async fn try_dial(
         return Err(error);
     }
     let mut dialled = dial_with_tokens(address, None, credentials, target).await?;
-    if known.get(address).speaks_tls {
+    if known.get(address).uses_tls {
         let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(" ({cause})"));
-        dialled.clear_text = Some(format!("{error}{cause}"));
+        dialled.plaintext_reason = Some(format!("{error}{cause}"));
     }
     Ok(dialled)
 }
@@ -225,13 +225,13 @@ async fn dial_with_tokens(
     credentials: &Credentials,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
-    let mut refused = None;
+    let mut rejected = None;
     for place in credentials.token.secret_order(address) {
         let token = credentials.token.with_only_secret(place);
         match dial_and_authenticate(address, tls, credentials, token, target).await {
             Err(error) if is_token_rejected(&error) => {
                 // Keep the first rejection: it is for the token that the operator expects to be used.
-                refused.get_or_insert(error);
+                rejected.get_or_insert(error);
             }
             Ok(dialled) => {
                 credentials
@@ -248,12 +248,12 @@ async fn dial_with_tokens(
         }
     }
     // At least one token was tried, so a rejection has been recorded.
-    Err(refused.unwrap_or_else(|| handshake_error(address, HandshakeError::Unproved)))
+    Err(rejected.unwrap_or_else(|| handshake_error(address, HandshakeError::ServerUnauthenticated)))
 }
 
 fn is_token_rejected(error: &DialError) -> bool {
-    let refused = HandshakeError::Refused(HandshakeRejection::TokenWrong);
-    matches!(error, DialError::Handshake { source, .. } if *source == refused)
+    let rejected = HandshakeError::Refused(HandshakeRejection::TokenWrong);
+    matches!(error, DialError::Handshake { source, .. } if *source == rejected)
 }
 
 /// Returns whether a TLS handshake error shows that the peer has a certificate. A node without one closes the
@@ -282,7 +282,7 @@ async fn dial_and_authenticate(
         source,
     })?;
     let (stream, channel) = match tls {
-        None => (PeerStream::Clear(stream), None),
+        None => (PeerStream::Plaintext(stream), None),
         Some(tls) => {
             let failed = |source| DialError::Tls {
                 address: address.to_owned(),
@@ -323,13 +323,13 @@ async fn dial_and_authenticate(
     Ok(PeerConnection {
         send,
         connection,
-        door: PeerIdentity {
+        server: PeerIdentity {
             kind: CallerKind::Member,
             version,
             identity,
             remote,
         },
-        clear_text: None,
+        plaintext_reason: None,
     })
 }
 
@@ -444,8 +444,8 @@ async fn run_client_handshake(
     let mut buffer = BytesMut::new();
     let challenge = match next_frame(&mut body, &mut buffer).await? {
         Frame::Challenge(challenge) => challenge,
-        Frame::Refused(refused) => {
-            return Err(ClientHandshakeError::Handshake(HandshakeError::Refused(refused)));
+        Frame::Rejected(rejected) => {
+            return Err(ClientHandshakeError::Handshake(HandshakeError::Refused(rejected)));
         }
         _ => return Err(ClientHandshakeError::Handshake(HandshakeError::NoAcceptor)),
     };

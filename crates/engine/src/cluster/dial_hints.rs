@@ -20,11 +20,11 @@ pub(super) struct DialHints(Arc<Mutex<HashMap<String, DialHint>>>);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DialHint {
     /// Index of the most recently accepted secret, in the order of the settings.
-    pub(super) secret: usize,
+    pub(super) secret_index: usize,
     /// Whether the peer has used TLS before.
-    pub(super) speaks_tls: bool,
+    pub(super) uses_tls: bool,
     /// Number of consecutive failed connections.
-    broken: u32,
+    failures: u32,
 }
 
 impl DialHints {
@@ -35,14 +35,14 @@ impl DialHints {
 
     /// Records that a connection was established with this secret.
     pub(super) fn record_accepted_secret(&self, address: &str, secret: usize) {
-        self.update(address, |place| place.secret = secret);
+        self.update(address, |place| place.secret_index = secret);
     }
 
     /// Records that a TLS connection was established, or that the node rejected a connection over TLS.
     pub(super) fn record_tls(&self, address: &str) {
         self.update(address, |place| {
-            place.speaks_tls = true;
-            place.broken = 0;
+            place.uses_tls = true;
+            place.failures = 0;
         });
     }
 
@@ -51,11 +51,11 @@ impl DialHints {
     pub(super) fn record_failure(&self, address: &str, in_tls: bool) -> bool {
         let mut may = false;
         self.update(address, |place| {
-            place.broken = place.broken.saturating_add(1);
-            place.speaks_tls |= in_tls;
-            may = !place.speaks_tls || place.broken >= PLAINTEXT_FALLBACK_FAILURES;
+            place.failures = place.failures.saturating_add(1);
+            place.uses_tls |= in_tls;
+            may = !place.uses_tls || place.failures >= PLAINTEXT_FALLBACK_FAILURES;
             // After repeated failures, assume that the peer no longer has a certificate.
-            place.speaks_tls &= in_tls || !may;
+            place.uses_tls &= in_tls || !may;
         });
         may
     }
@@ -85,7 +85,7 @@ mod tests {
             known.record_tls("a:1");
             assert!(!known.record_failure("a:1", in_tls));
             assert!(known.record_failure("a:1", in_tls));
-            assert_eq!(known.get("a:1").speaks_tls, in_tls);
+            assert_eq!(known.get("a:1").uses_tls, in_tls);
         }
     }
 
@@ -95,7 +95,7 @@ mod tests {
         for port in 0..3 * ADDRESSES_MAX {
             known.record_accepted_secret(&format!("a:{port}"), 1);
             assert!(known.lock().len() <= ADDRESSES_MAX);
-            assert_eq!(known.get(&format!("a:{port}")).secret, 1);
+            assert_eq!(known.get(&format!("a:{port}")).secret_index, 1);
         }
         assert_eq!(known.get("b:1"), DialHint::default());
     }

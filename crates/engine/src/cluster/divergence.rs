@@ -18,7 +18,7 @@ pub struct Divergence {
     /// First log entry after which a difference was found.
     pub since: Index,
     /// Last log entry after which the data was equal; 0 if unknown.
-    pub equal: Index,
+    pub last_equal_index: Index,
 }
 
 impl Divergence {
@@ -28,7 +28,7 @@ impl Divergence {
             from: self.from.iter().map(|node| node.0).collect(),
             from_majority: self.from_majority,
             since: self.since.0,
-            equal: self.equal.0,
+            equal: self.last_equal_index.0,
         }
     }
 
@@ -38,7 +38,7 @@ impl Divergence {
             from: found.from.iter().copied().map(NodeId).collect(),
             from_majority: found.from_majority,
             since: Index(found.since),
-            equal: Index(found.equal),
+            last_equal_index: Index(found.equal),
         }
     }
 }
@@ -53,8 +53,8 @@ impl fmt::Display for Divergence {
             f,
             "the data of node {node} differs from that of node {others} since log entry {since}"
         )?;
-        if self.equal > Index(0) {
-            write!(f, " (last identical at entry {})", self.equal)?;
+        if self.last_equal_index > Index(0) {
+            write!(f, " (last identical at entry {})", self.last_equal_index)?;
         }
         if self.from_majority {
             write!(

@@ -16,7 +16,7 @@ pub struct FailureLogLimiter<K>(Mutex<HashMap<Option<K>, RecentFailures>>);
 struct RecentFailures {
     logged: Instant,
     /// Failures suppressed since the last log line.
-    silent: u64,
+    suppressed: u64,
 }
 
 impl<K: Eq + Hash> FailureLogLimiter<K> {
@@ -42,17 +42,17 @@ impl<K: Eq + Hash> FailureLogLimiter<K> {
                 key,
                 RecentFailures {
                     logged: now,
-                    silent: 0,
+                    suppressed: 0,
                 },
             );
             return Some(None);
         };
         if now < seen.logged + FAILURE_LOG_INTERVAL {
-            seen.silent += 1;
+            seen.suppressed += 1;
             return None;
         }
         seen.logged = now;
-        Some(Some(std::mem::take(&mut seen.silent)).filter(|silent| *silent > 0))
+        Some(Some(std::mem::take(&mut seen.suppressed)).filter(|silent| *silent > 0))
     }
 }
 

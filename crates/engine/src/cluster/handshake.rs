@@ -49,9 +49,9 @@ pub(super) enum Frame {
     /// Proof of the caller and the bytes it covers, which are not parsed yet.
     Hello(Proof, Bytes),
     /// Proof of the server and the bytes it covers, which are not parsed yet.
-    Answer(Proof, Bytes),
+    Response(Proof, Bytes),
     /// An unauthenticated rejection: any process at the dialled address could have sent it.
-    Refused(HandshakeRejection),
+    Rejected(HandshakeRejection),
 }
 
 /// Error: the data is not a valid handshake frame.
@@ -84,9 +84,9 @@ impl Frame {
         Some(match tag {
             CHALLENGE_FRAME_TYPE => Frame::Challenge(body.as_ref().try_into().ok()?),
             HELLO_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Hello(proof, bytes))?,
-            RESPONSE_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Answer(proof, bytes))?,
+            RESPONSE_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Response(proof, bytes))?,
             _ => match body.as_ref() {
-                [number] => Frame::Refused(HandshakeRejection::from_unauthenticated_code(*number)),
+                [number] => Frame::Rejected(HandshakeRejection::from_unauthenticated_code(*number)),
                 _ => return None,
             },
         })
@@ -96,10 +96,10 @@ impl Frame {
         match self {
             Frame::Challenge(nonce) => encode_frame(CHALLENGE_FRAME_TYPE, nonce, &[]),
             Frame::Hello(proof, hello) => encode_frame(HELLO_FRAME_TYPE, proof, hello),
-            Frame::Answer(proof, answer) => encode_frame(RESPONSE_FRAME_TYPE, proof, answer),
-            Frame::Refused(refused) => encode_frame(
+            Frame::Response(proof, response) => encode_frame(RESPONSE_FRAME_TYPE, proof, response),
+            Frame::Rejected(rejected) => encode_frame(
                 REJECTION_FRAME_TYPE,
-                &[refused.unauthenticated_code().unwrap_or(0)],
+                &[rejected.unauthenticated_code().unwrap_or(0)],
                 &[],
             ),
         }
@@ -126,20 +126,20 @@ pub(super) struct HandshakeResult {
     /// Identity of the caller. `None` unless its proof was valid and its hello could be parsed.
     pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
     /// Index of the configured secret with which the caller authenticated. 0 if its proof was invalid.
-    pub(super) secret: usize,
+    pub(super) secret_index: usize,
     /// The negotiated protocol version, or the reason for the rejection.
     pub(super) result: Result<u32, HandshakeRejection>,
 }
 
 /// Verifies the caller's hello message. The proof is verified before any byte of `hello` is parsed.
-pub(super) fn verify(
+pub(super) fn verify_hello(
     token: &ClusterToken,
     server: &Identity,
     challenge: &Nonce,
     proof: &Proof,
     hello: &Bytes,
 ) -> HandshakeResult {
-    let Some(secret) = token.verify_caller_proof(challenge, hello, proof) else {
+    let Some(secret_index) = token.verify_caller_proof(challenge, hello, proof) else {
         return unauthenticated_rejection(diagnose_invalid_proof(token, challenge, proof, hello));
     };
     let Some(parsed) = pb::Hello::decode(hello.as_ref()).ok().and_then(Hello::from_proto) else {
@@ -150,16 +150,16 @@ pub(super) fn verify(
     };
     let result = check_caller_identity(kind, &parsed, server);
     HandshakeResult {
-        reply: respond(&token.with_only_secret(secret), server, challenge, hello, &result),
+        reply: build_reply(&token.with_only_secret(secret_index), server, challenge, hello, &result),
         caller: Some((kind, parsed.caller, parsed.target)),
-        secret,
+        secret_index,
         result,
     }
 }
 
 /// Creates the response to an authenticated caller. `token` contains only the secret with which the caller
 /// authenticated.
-pub(super) fn respond(
+pub(super) fn build_reply(
     token: &ClusterToken,
     server: &Identity,
     challenge: &Nonce,
@@ -171,19 +171,19 @@ pub(super) fn respond(
             version: *version,
             door: Some(server.to_proto()),
         }),
-        Err(refused) => pb::answer::Body::Refused(refused.to_proto(server)),
+        Err(rejected) => pb::answer::Body::Refused(rejected.to_proto(server)),
     };
-    let answer = Bytes::from(pb::Answer { body: Some(body) }.encode_to_vec());
-    let proof = token.server_proof(challenge, hello, &answer);
-    Frame::Answer(proof, answer)
+    let response = Bytes::from(pb::Answer { body: Some(body) }.encode_to_vec());
+    let proof = token.server_proof(challenge, hello, &response);
+    Frame::Response(proof, response)
 }
 
-fn unauthenticated_rejection(refused: HandshakeRejection) -> HandshakeResult {
+fn unauthenticated_rejection(rejected: HandshakeRejection) -> HandshakeResult {
     HandshakeResult {
-        reply: Frame::Refused(refused.clone()),
+        reply: Frame::Rejected(rejected.clone()),
         caller: None,
-        secret: 0,
-        result: Err(refused),
+        secret_index: 0,
+        result: Err(rejected),
     }
 }
 
@@ -288,7 +288,7 @@ pub enum HandshakeError {
     Refused(#[source] HandshakeRejection),
     /// The server does not know the token, or does not speak the peer protocol.
     #[error("the remote server did not prove that it has the same cluster token")]
-    Unproved,
+    ServerUnauthenticated,
     /// The server does not support the peer protocol.
     #[error(
         "the remote server does not support the peer protocol (is it the gRPC port of a node, HTTP port + 1000?)"
@@ -333,23 +333,23 @@ impl ClientHandshake {
     /// Also fails if the called node accepts this node but is not the expected one. Each side checks this
     /// independently.
     pub(super) fn verify(&self, frame: Frame) -> Result<(u32, Identity), HandshakeError> {
-        let (proof, answer) = match frame {
-            Frame::Answer(proof, answer) => (proof, answer),
-            Frame::Refused(refused) => return Err(HandshakeError::Refused(refused)),
+        let (proof, response) = match frame {
+            Frame::Response(proof, response) => (proof, response),
+            Frame::Rejected(rejected) => return Err(HandshakeError::Refused(rejected)),
             Frame::Challenge(_) | Frame::Hello(..) => return Err(HandshakeError::NoAcceptor),
         };
         if !self
             .token
-            .verify_server_proof(&self.challenge, &self.hello, &answer, &proof)
+            .verify_server_proof(&self.challenge, &self.hello, &response, &proof)
         {
-            return Err(HandshakeError::Unproved);
+            return Err(HandshakeError::ServerUnauthenticated);
         }
-        let answer = pb::Answer::decode(answer.as_ref()).map_err(|_| HandshakeError::NoAcceptor)?;
-        let welcome = match answer.body.ok_or(HandshakeError::NoAcceptor)? {
+        let response = pb::Answer::decode(response.as_ref()).map_err(|_| HandshakeError::NoAcceptor)?;
+        let welcome = match response.body.ok_or(HandshakeError::NoAcceptor)? {
             pb::answer::Body::Welcome(welcome) => welcome,
-            pb::answer::Body::Refused(refused) => {
+            pb::answer::Body::Refused(rejected) => {
                 return Err(HandshakeError::Refused(HandshakeRejection::from_proto(
-                    &refused,
+                    &rejected,
                     &self.identity,
                     &self.target,
                 )));
@@ -374,7 +374,7 @@ impl ClientHandshake {
         }
         check_target(&self.target, server)?;
         match self.target.conflicting_boot(server) {
-            Some(seen) => Err(HandshakeRejection::OldCopy {
+            Some(seen) => Err(HandshakeRejection::StaleDataDirectory {
                 node: server.node_id,
                 boot: server.boot,
                 seen,

@@ -79,7 +79,7 @@ pub(super) struct Lane {
     pub(super) connected: AtomicBool,
     /// The reason why TLS is not used. Set while the lane is connected in plaintext although the peer has a
     /// certificate.
-    pub(super) clear_text: Mutex<Option<String>>,
+    pub(super) plaintext_reason: Mutex<Option<String>>,
     /// Number of connections established.
     pub(super) connects: AtomicU64,
     /// Messages written to a connection.
@@ -98,9 +98,9 @@ enum LaneEndReason {
     /// The connection or the stream failed, or the peer closed it.
     Broken(StreamError),
     /// The peer does not respond to pings.
-    Silent,
+    Unresponsive,
     /// The peer has a new address, or another connection to it found it unresponsive.
-    Renew,
+    Reconnect,
 }
 
 impl Lane {
@@ -109,7 +109,7 @@ impl Lane {
             class,
             queue: Queue::new(class.queue_bytes()),
             connected: AtomicBool::new(false),
-            clear_text: Mutex::new(None),
+            plaintext_reason: Mutex::new(None),
             connects: AtomicU64::new(0),
             messages: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
@@ -129,7 +129,7 @@ impl Lane {
             } => {}
         }
         self.connected.store(false, Ordering::Release);
-        *lock(&self.clear_text) = None;
+        *lock(&self.plaintext_reason) = None;
         self.queue.drop_all(false);
     }
 
@@ -208,31 +208,31 @@ impl Lane {
         dialled: PeerConnection,
         mut renewal: ReconnectSignal,
     ) -> bool {
-        let identity = dialled.door.clone();
+        let identity = dialled.server.clone();
         self.connects.fetch_add(1, Ordering::Relaxed);
         self.connected.store(true, Ordering::Release);
         self.queue.open();
         if self.class == MessageClass::Control {
             info!(peer = peer.id().0, remote = %identity.remote, "connected to peer");
             peer.service().on_peer_authenticated(&identity);
-            if let Some(why) = &dialled.clear_text {
+            if let Some(reason) = &dialled.plaintext_reason {
                 warn!(
                     peer = peer.id().0,
-                    "peer connection does not use TLS, although both nodes have a certificate: {why}"
+                    "peer connection does not use TLS, although both nodes have a certificate: {reason}"
                 );
             }
         }
         peer.clear_failure();
-        lock(&self.clear_text).clone_from(&dialled.clear_text);
+        lock(&self.plaintext_reason).clone_from(&dialled.plaintext_reason);
         let end = self.run_stream(peer, dialled, &mut renewal).await;
         self.connected.store(false, Ordering::Release);
-        *lock(&self.clear_text) = None;
+        *lock(&self.plaintext_reason) = None;
         match end {
             LaneEndReason::Finished => return true,
-            LaneEndReason::Renew => {
+            LaneEndReason::Reconnect => {
                 debug!(peer = peer.id().0, class = ?self.class, "replacing peer connection")
             }
-            LaneEndReason::Silent => {
+            LaneEndReason::Unresponsive => {
                 info!(
                     peer = peer.id().0,
                     "peer is not responding to pings; reconnecting"
@@ -264,11 +264,11 @@ impl Lane {
         let write = async {
             // `_send` must stay alive: HTTP/2 closes a connection that has no handles left.
             let (_send, response, mut stream) = open_stream(send, RAFT_PATH).await?;
-            let reply = watch_reply(response);
+            let reply = watch_stream_response(response);
             tokio::pin!(reply);
             tokio::select! {
                 biased;
-                result = self.write(peer, &mut stream) => result?,
+                result = self.send_queued_messages(peer, &mut stream) => result?,
                 result = &mut reply => return result,
             }
             stream.send_data(Bytes::new(), true)?;
@@ -283,13 +283,13 @@ impl Lane {
             result = &mut connection => {
                 LaneEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
             }
-            () = self.ping(pings) => LaneEndReason::Silent,
-            _ = renewal.changed() => LaneEndReason::Renew,
+            () = self.wait_for_ping_timeout(pings) => LaneEndReason::Unresponsive,
+            _ = renewal.changed() => LaneEndReason::Reconnect,
         }
     }
 
     /// Sends queued messages until the peer leaves the cluster or an on-demand lane reaches its idle timeout.
-    async fn write(&self, peer: &Peer, stream: &mut SendStream<Bytes>) -> Result<(), StreamError> {
+    async fn send_queued_messages(&self, peer: &Peer, stream: &mut SendStream<Bytes>) -> Result<(), StreamError> {
         let mut batch = Vec::new();
         let mut out = BytesMut::with_capacity(CHUNK_BYTES);
         loop {
@@ -298,7 +298,7 @@ impl Lane {
             }
             // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
             wait_for_send_capacity(stream, CHUNK_BYTES).await?;
-            self.queue.take(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
+            self.queue.take_batch(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
             self.encode(peer, &mut batch, &mut out);
             send_all(stream, out.split().freeze(), false).await?;
         }
@@ -338,7 +338,7 @@ impl Lane {
 
     /// Completes when a ping times out. Only the control lane sends pings: on a busy log or bulk connection, the
     /// response may be late although the peer is healthy.
-    async fn ping(&self, pings: Option<PingPong>) {
+    async fn wait_for_ping_timeout(&self, pings: Option<PingPong>) {
         match (self.class, pings) {
             (MessageClass::Control, Some(pings)) => {
                 ping_until_timeout(pings, PING_INTERVAL, PING_TIMEOUT).await
@@ -382,7 +382,7 @@ pub(super) async fn ping_until_timeout(mut pings: PingPong, every: Duration, wit
 }
 
 /// The peer responds when the stream begins and when it ends. Any other response is a rejection.
-async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
+async fn watch_stream_response(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
     if !is_peer_response(response.status(), response.headers()) {
         return Err(StreamError::Ended);
@@ -403,9 +403,9 @@ pub(super) fn backoff(failures: u32) -> Duration {
 pub(super) fn rejection_reason(error: &DialError) -> Option<&super::rejection::HandshakeRejection> {
     match error {
         DialError::Handshake {
-            source: HandshakeError::Refused(refused),
+            source: HandshakeError::Refused(rejected),
             ..
-        } => Some(refused),
+        } => Some(rejected),
         _ => None,
     }
 }

@@ -202,7 +202,7 @@ impl Link {
 
     /// Size of the frames that are queued but not yet written to the connection, plus a small overhead per frame.
     pub fn queued_bytes(&self) -> usize {
-        self.0.queue.bytes()
+        self.0.queue.queued_bytes()
     }
 
     /// Closes the link asynchronously. No more frames are delivered, and queued frames are dropped. The link's task

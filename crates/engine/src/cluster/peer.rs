@@ -17,7 +17,7 @@ use super::rejection::HandshakeRejection;
 use super::service::PeerService;
 use crate::clock;
 use crate::shutdown::Shutdown;
-use crate::urgent::run_urgent;
+use crate::urgent::run_with_priority;
 
 /// One incarnation of a node, with the connections to it.
 pub(super) struct Peer {
@@ -26,20 +26,20 @@ pub(super) struct Peer {
     credentials: Credentials,
     /// Whether the peer is a caller that is not (yet) in the known membership. Such a non-member gets responses while
     /// it is connected to this node.
-    guest: bool,
+    is_non_member: bool,
     address: Mutex<String>,
     /// Incremented when all connections to this peer must be re-established.
-    renewals: watch::Sender<u64>,
+    reconnects: watch::Sender<u64>,
     /// Incremented when the peer connects to this node, which interrupts the backoff of outgoing connection attempts.
-    calls: watch::Sender<u64>,
+    inbound_connections: watch::Sender<u64>,
     leaving: CancellationToken,
     /// Whether the tasks for links to this peer were started.
-    links_begun: AtomicBool,
+    links_started: AtomicBool,
     lanes: [Arc<Lane>; 3],
     service: Arc<dyn PeerService>,
     last_error: Mutex<Option<String>>,
     /// Properties of the peer's most recent incoming connection.
-    arrival: Mutex<InboundSecurity>,
+    inbound_security: Mutex<InboundSecurity>,
     failures: FailureLogLimiter<String>,
     failed_dials: AtomicU64,
 }
@@ -48,14 +48,14 @@ pub(super) struct Peer {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct InboundSecurity {
     /// The connection does not use TLS.
-    pub(super) in_clear_text: bool,
+    pub(super) is_plaintext: bool,
     /// The peer used a cluster token that is being rotated out.
-    pub(super) with_old_token: bool,
+    pub(super) has_old_token: bool,
 }
 
 /// State of a peer, for metrics, health checks and the console.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerView {
+pub struct PeerConnectionStatus {
     /// ID of the peer.
     pub id: NodeId,
     /// Incarnation of the peer.
@@ -63,23 +63,23 @@ pub struct PeerView {
     /// The address to which this node connects.
     pub address: String,
     /// Whether the peer is missing from the local membership.
-    pub guest: bool,
+    pub is_non_member: bool,
     /// Error of the last connection attempt; `None` after a successful one.
     pub last_error: Option<String>,
     /// Number of failed connection attempts.
     pub failed_dials: u64,
     /// The reason why TLS is not used. Set while connections to or from the peer are plaintext although both nodes have
     /// a certificate and this node prefers TLS.
-    pub clear_text: Option<String>,
+    pub plaintext_reason: Option<String>,
     /// Whether the peer authenticates with a cluster token that is being rotated out.
     pub has_old_token: bool,
     /// State of the lanes to the peer: one connection per message class.
-    pub lanes: Vec<LaneView>,
+    pub lanes: Vec<LaneStatus>,
 }
 
 /// State of a lane (the connection for one message class). The counters start when the peer becomes known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LaneView {
+pub struct LaneStatus {
     /// Class of the lane's messages.
     pub class: MessageClass,
     /// Whether the lane has an authenticated connection.
@@ -101,7 +101,7 @@ pub(super) struct PeerParts {
     pub(super) id: NodeId,
     pub(super) incarnation: Incarnation,
     pub(super) address: String,
-    pub(super) guest: bool,
+    pub(super) is_non_member: bool,
     pub(super) credentials: Credentials,
     pub(super) service: Arc<dyn PeerService>,
 }
@@ -113,31 +113,31 @@ impl Peer {
             id,
             incarnation,
             address,
-            guest,
+            is_non_member,
             credentials,
             service,
         } = parts;
-        let ((renewals, _), (calls, _)) = (watch::channel(0), watch::channel(0));
+        let ((reconnects, _), (inbound_connections, _)) = (watch::channel(0), watch::channel(0));
         let peer = Arc::new(Peer {
             id,
             incarnation,
             credentials,
-            guest,
+            is_non_member,
             address: Mutex::new(address),
-            renewals,
-            calls,
+            reconnects,
+            inbound_connections,
             leaving: CancellationToken::new(),
-            links_begun: AtomicBool::new(false),
+            links_started: AtomicBool::new(false),
             lanes: MessageClass::ALL.map(|class| Arc::new(Lane::new(class))),
             service,
             last_error: Mutex::new(None),
-            arrival: Mutex::default(),
+            inbound_security: Mutex::default(),
             failures: FailureLogLimiter::new(),
             failed_dials: AtomicU64::new(0),
         });
         for lane in &peer.lanes {
             let (lane, peer, stop) = (lane.clone(), peer.clone(), shutdown.wait_for_signal());
-            drop(shutdown.spawn(run_urgent(async move {
+            drop(shutdown.spawn(run_with_priority(async move {
                 tokio::select! {
                     () = Box::pin(lane.run(peer)) => {}
                     () = stop => {}
@@ -148,7 +148,7 @@ impl Peer {
     }
 
     /// Adds a message to the queue for its class, or drops it.
-    pub(super) fn push(&self, message: Message, weight: usize) {
+    pub(super) fn enqueue(&self, message: Message, weight: usize) {
         let class = MessageClass::for_message(&message);
         for lane in &self.lanes {
             if lane.class == class {
@@ -167,12 +167,12 @@ impl Peer {
     }
 
     pub(super) fn is_non_member(&self) -> bool {
-        self.guest
+        self.is_non_member
     }
 
     /// Returns true on the first call only; that caller starts the links to this peer.
     pub(super) fn try_claim_link_start(&self) -> bool {
-        !self.links_begun.swap(true, Ordering::AcqRel)
+        !self.links_started.swap(true, Ordering::AcqRel)
     }
 
     pub(super) fn credentials(&self) -> &Credentials {
@@ -189,7 +189,7 @@ impl Peer {
             cluster_id: self.credentials.identity.cluster_id,
             node_id: Some(self.id),
             incarnation: Some(self.incarnation),
-            newest: self.credentials.starts.newest_boot(self.id, self.incarnation),
+            newest: self.credentials.known_boots.newest_boot(self.id, self.incarnation),
         }
     }
 
@@ -212,25 +212,25 @@ impl Peer {
 
     /// Closes all connections to this peer and re-establishes them immediately.
     pub(super) fn reconnect(&self) {
-        self.renewals.send_modify(|renewals| *renewals += 1);
+        self.reconnects.send_modify(|renewals| *renewals += 1);
     }
 
     /// Signals that the peer has connected to this node, so that outgoing connections in backoff retry immediately.
     pub(super) fn notify_inbound_connection(&self) {
-        self.calls.send_modify(|calls| *calls += 1);
+        self.inbound_connections.send_modify(|calls| *calls += 1);
     }
 
     /// Records the properties of the peer's incoming connection.
     pub(super) fn record_inbound_security(&self, arrival: InboundSecurity) {
-        *lock(&self.arrival) = arrival;
+        *lock(&self.inbound_security) = arrival;
     }
 
-    /// Why connections with this peer do not use TLS, see [`PeerView::clear_text`].
+    /// Why connections with this peer do not use TLS, see [`PeerConnectionStatus::plaintext_reason`].
     fn plaintext_reason(&self, arrival: InboundSecurity) -> Option<String> {
-        let called = self.lanes.iter().find_map(|lane| lock(&lane.clear_text).clone());
+        let called = self.lanes.iter().find_map(|lane| lock(&lane.plaintext_reason).clone());
         let token = &self.credentials.token;
         let prefers = token.tls().is_some_and(|tls| !tls.is_required());
-        let calls = prefers && arrival.in_clear_text && token.dial_hints().get(&self.address()).speaks_tls;
+        let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;
         called.or_else(|| {
             calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned())
         })
@@ -238,12 +238,12 @@ impl Peer {
 
     /// Subscribes to [`Peer::notify_inbound_connection`].
     pub(super) fn watch_inbound_connections(&self) -> ReconnectSignal {
-        self.calls.subscribe()
+        self.inbound_connections.subscribe()
     }
 
     /// Subscribes to [`Peer::reconnect`].
     pub(super) fn watch_reconnects(&self) -> ReconnectSignal {
-        self.renewals.subscribe()
+        self.reconnects.subscribe()
     }
 
     /// Whether the connection for control messages is established, so that heartbeats reach the peer.
@@ -272,13 +272,13 @@ impl Peer {
 
     pub(super) fn record_failure(&self, error: DialError) {
         self.failed_dials.fetch_add(1, Ordering::Relaxed);
-        if let Some(refused) = rejection_reason(&error) {
-            if let HandshakeRejection::OldCopy { node, seen, .. } = refused
+        if let Some(rejected) = rejection_reason(&error) {
+            if let HandshakeRejection::StaleDataDirectory { node, seen, .. } = rejected
                 && *node == self.credentials.identity.node_id
             {
                 self.service.on_stale_data_directory(self.id, *seen);
             }
-            self.service.on_rejected_by_peer(self.id, refused);
+            self.service.on_rejected_by_peer(self.id, rejected);
         }
         *lock(&self.last_error) = Some(error.to_string());
     }
@@ -300,26 +300,26 @@ impl Peer {
         }
     }
 
-    pub(super) fn view(&self) -> PeerView {
-        let lanes = self.lanes.iter().map(|lane| LaneView {
+    pub(super) fn status(&self) -> PeerConnectionStatus {
+        let lanes = self.lanes.iter().map(|lane| LaneStatus {
             class: lane.class,
             connected: lane.connected.load(Ordering::Acquire),
             connects: lane.connects.load(Ordering::Relaxed),
             messages: lane.messages.load(Ordering::Relaxed),
             bytes: lane.bytes.load(Ordering::Relaxed),
-            dropped: lane.queue.dropped(),
-            queued_bytes: lane.queue.bytes(),
+            dropped: lane.queue.dropped_count(),
+            queued_bytes: lane.queue.queued_bytes(),
         });
-        let arrival = *lock(&self.arrival);
-        PeerView {
+        let arrival = *lock(&self.inbound_security);
+        PeerConnectionStatus {
             id: self.id,
             incarnation: self.incarnation,
             address: self.address(),
-            guest: self.guest,
+            is_non_member: self.is_non_member,
             last_error: lock(&self.last_error).clone(),
             failed_dials: self.failed_dials.load(Ordering::Relaxed),
-            clear_text: self.plaintext_reason(arrival),
-            has_old_token: arrival.with_old_token,
+            plaintext_reason: self.plaintext_reason(arrival),
+            has_old_token: arrival.has_old_token,
             lanes: lanes.collect(),
         }
     }

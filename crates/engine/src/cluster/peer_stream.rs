@@ -10,7 +10,7 @@ use tokio_rustls::client::TlsStream;
 
 #[derive(Debug)]
 pub(super) enum PeerStream {
-    Clear(TcpStream),
+    Plaintext(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
 }
 
@@ -21,7 +21,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncReadWrite for T {}
 impl PeerStream {
     fn as_io(self: Pin<&mut Self>) -> Pin<&mut dyn AsyncReadWrite> {
         match self.get_mut() {
-            PeerStream::Clear(stream) => Pin::new(stream),
+            PeerStream::Plaintext(stream) => Pin::new(stream),
             PeerStream::Tls(stream) => Pin::new(&mut **stream),
         }
     }
@@ -52,7 +52,7 @@ impl AsyncWrite for PeerStream {
 
     fn is_write_vectored(&self) -> bool {
         match self {
-            PeerStream::Clear(stream) => stream.is_write_vectored(),
+            PeerStream::Plaintext(stream) => stream.is_write_vectored(),
             PeerStream::Tls(stream) => stream.is_write_vectored(),
         }
     }

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 /// A queue with many writers and one reader.
 #[derive(Debug)]
 pub(super) struct Queue {
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
     bytes_max: usize,
     /// Notified when the queue is no longer empty.
     filled: Notify,
@@ -21,7 +21,7 @@ pub(super) struct Queue {
 }
 
 #[derive(Debug)]
-struct State {
+struct QueueState {
     messages: VecDeque<(usize, Message)>,
     /// Accounted size of `messages` in bytes. At most `bytes_max`, except for a single larger message.
     bytes: usize,
@@ -33,7 +33,7 @@ struct State {
 impl Queue {
     pub(super) fn new(bytes_max: usize) -> Queue {
         Queue {
-            state: Mutex::new(State {
+            state: Mutex::new(QueueState {
                 messages: VecDeque::new(),
                 bytes: 0,
                 open: true,
@@ -66,7 +66,7 @@ impl Queue {
 
     /// Moves messages from the front to `batch`, up to about `bytes` or `count` messages, but at least one if there is
     /// any.
-    pub(super) fn take(&self, batch: &mut Vec<Message>, bytes: usize, count: usize) {
+    pub(super) fn take_batch(&self, batch: &mut Vec<Message>, bytes: usize, count: usize) {
         let mut state = self.lock();
         let mut taken = 0;
         while taken < bytes && batch.len() < count {
@@ -126,16 +126,16 @@ impl Queue {
     }
 
     /// Accounted size of the queued messages, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn queued_bytes(&self) -> usize {
         self.lock().bytes
     }
 
     /// Total number of dropped messages.
-    pub(super) fn dropped(&self) -> u64 {
+    pub(super) fn dropped_count(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }

@@ -125,7 +125,7 @@ pub enum HandshakeRejection {
          {address}, connected from {remote}. Stop the duplicate (the one that was never set up as a member) and \
          delete its data directory"
     )]
-    Twice {
+    DuplicateProcess {
         /// The node ID used by both processes.
         node: NodeId,
         /// Boot number of the other process.
@@ -140,7 +140,7 @@ pub enum HandshakeRejection {
         "the data directory of node {node} is an outdated copy: the node reports start count {boot}, but previously \
          reported {seen}"
     )]
-    OldCopy {
+    StaleDataDirectory {
         /// The node that owns the data directory.
         node: NodeId,
         /// The boot number that the node reports.
@@ -182,8 +182,8 @@ impl HandshakeRejection {
             HandshakeRejection::OtherCluster { .. }
                 | HandshakeRejection::LeftBehind { .. }
                 | HandshakeRejection::SameNode(_)
-                | HandshakeRejection::Twice { .. }
-                | HandshakeRejection::OldCopy { .. }
+                | HandshakeRejection::DuplicateProcess { .. }
+                | HandshakeRejection::StaleDataDirectory { .. }
         )
     }
 
@@ -222,8 +222,8 @@ impl HandshakeRejection {
             HandshakeRejection::OtherNode { .. } => 19,
             HandshakeRejection::OtherIncarnation { .. } => 20,
             HandshakeRejection::SameNode(_) => 21,
-            HandshakeRejection::Twice { .. } => 22,
-            HandshakeRejection::OldCopy { .. } => 23,
+            HandshakeRejection::DuplicateProcess { .. } => 22,
+            HandshakeRejection::StaleDataDirectory { .. } => 23,
             HandshakeRejection::Unknown(number) => *number,
             early => early.unauthenticated_code().map_or(0, u32::from),
         };
@@ -236,13 +236,13 @@ impl HandshakeRejection {
             Some(known.to_proto())
         };
         let (known, known_remote) = match self {
-            HandshakeRejection::Twice {
+            HandshakeRejection::DuplicateProcess {
                 boot,
                 address,
                 remote,
                 ..
             } => (known(*boot, address), remote.clone()),
-            HandshakeRejection::OldCopy { seen, .. } => (known(*seen, ""), String::new()),
+            HandshakeRejection::StaleDataDirectory { seen, .. } => (known(*seen, ""), String::new()),
             _ => (None, String::new()),
         };
         pb::Refused {
@@ -257,17 +257,17 @@ impl HandshakeRejection {
 
     /// Decodes the reason sent by the called node. `caller` and `target` supply the details that the response omits.
     pub(super) fn from_proto(
-        refused: &pb::Refused,
+        rejected: &pb::Refused,
         caller: &Identity,
         target: &ExpectedPeer,
     ) -> HandshakeRejection {
-        let server = refused.door.clone().and_then(Identity::from_proto);
+        let server = rejected.door.clone().and_then(Identity::from_proto);
         let server = server.unwrap_or_else(Identity::operator);
         let (node, incarnation) = (server.node_id, server.incarnation);
-        match refused.reason {
+        match rejected.reason {
             16 => HandshakeRejection::Version {
-                min: refused.version_min,
-                max: refused.version_max,
+                min: rejected.version_min,
+                max: rejected.version_max,
             },
             17 => HandshakeRejection::NotFormed { node, incarnation },
             18 => HandshakeRejection::for_cluster_mismatch(target.cluster_id, &server),
@@ -282,9 +282,9 @@ impl HandshakeRejection {
             },
             21 => HandshakeRejection::SameNode(node),
             22 | 23 => {
-                let known = refused.known.clone().and_then(Identity::from_proto);
+                let known = rejected.known.clone().and_then(Identity::from_proto);
                 let known = known.unwrap_or_else(Identity::operator);
-                HandshakeRejection::from_boot_conflict(refused, caller, known)
+                HandshakeRejection::from_boot_conflict(rejected, caller, known)
             }
             number => match u8::try_from(number) {
                 Ok(number) => HandshakeRejection::from_unauthenticated_code(number),
@@ -295,15 +295,15 @@ impl HandshakeRejection {
 }
 
 impl HandshakeRejection {
-    fn from_boot_conflict(refused: &pb::Refused, caller: &Identity, known: Identity) -> HandshakeRejection {
-        match refused.reason {
-            22 => HandshakeRejection::Twice {
+    fn from_boot_conflict(rejected: &pb::Refused, caller: &Identity, known: Identity) -> HandshakeRejection {
+        match rejected.reason {
+            22 => HandshakeRejection::DuplicateProcess {
                 node: caller.node_id,
                 boot: known.boot,
                 address: known.address,
-                remote: refused.known_remote.chars().take(ADDRESS_BYTES_MAX).collect(),
+                remote: rejected.known_remote.chars().take(ADDRESS_BYTES_MAX).collect(),
             },
-            _ => HandshakeRejection::OldCopy {
+            _ => HandshakeRejection::StaleDataDirectory {
                 node: caller.node_id,
                 boot: caller.boot,
                 seen: known.boot,

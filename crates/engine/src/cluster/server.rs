@@ -42,7 +42,7 @@ use super::wire::{self, DecodeError, MessageFrameDecoder};
 use crate::clock;
 use crate::shutdown::Shutdown;
 use crate::tls::peer::ChannelBinding;
-use crate::urgent::run_urgent;
+use crate::urgent::run_with_priority;
 
 pub(super) const HANDSHAKE_PATH: &str = "/rnacos.cluster.Peer/Handshake";
 pub(super) const RAFT_PATH: &str = "/rnacos.cluster.Peer/Raft";
@@ -67,10 +67,10 @@ pub struct PeerServer {
     /// Handles the link paths. While it is `None`, these paths do not exist.
     links: Option<Links>,
     is_local: LocalAddressCheck,
-    starts: KnownBoots,
+    known_boots: KnownBoots,
     failures: FailureLogLimiter<IpAddr>,
     /// Callers that authenticated but were rejected, for rate-limiting log lines.
-    strangers: FailureLogLimiter<(IpAddr, NodeId)>,
+    rejected_callers: FailureLogLimiter<(IpAddr, NodeId)>,
     counts: PeerServerCounters,
     stop: Shutdown,
 }
@@ -108,9 +108,9 @@ impl PeerServer {
             transport,
             links: None,
             is_local: is_loopback,
-            starts: KnownBoots::new(Vec::new()),
+            known_boots: KnownBoots::new(Vec::new()),
             failures: FailureLogLimiter::new(),
-            strangers: FailureLogLimiter::new(),
+            rejected_callers: FailureLogLimiter::new(),
             counts: PeerServerCounters::default(),
             stop,
         }
@@ -126,7 +126,7 @@ impl PeerServer {
     /// Sets the latest known boot of each member.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> PeerServer {
-        self.starts = starts;
+        self.known_boots = starts;
         self
     }
 
@@ -144,23 +144,23 @@ impl PeerServer {
 
     /// Registers a new connection from `remote`, which is not authenticated yet.
     pub fn register_connection(self: &Arc<PeerServer>, remote: SocketAddr) -> Arc<InboundConnection> {
-        let (standing, _) = watch::channel(PeerAuthState::Stranger);
+        let (auth_state, _) = watch::channel(PeerAuthState::Unauthenticated);
         Arc::new(InboundConnection {
-            door: self.clone(),
+            server: self.clone(),
             remote,
-            standing,
+            auth_state,
             channel: OnceLock::new(),
-            used: AtomicBool::new(false),
-            arrived: OnceLock::new(),
+            handshake_started: AtomicBool::new(false),
+            connected_member: OnceLock::new(),
             pings: AsyncMutex::new(None),
         })
     }
 
     /// Logs at most one line per minute for each source. The data that the source sent is not logged.
-    fn log_failure(&self, remote: SocketAddr, why: &str) {
+    fn log_failure(&self, remote: SocketAddr, reason: &str) {
         self.counts.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(silent) = self.failures.record(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "incoming peer connection failed: {why}");
+            warn!(%remote, silent, "incoming peer connection failed: {reason}");
         }
     }
 }
@@ -169,25 +169,25 @@ impl PeerServer {
 #[derive(Clone, Debug)]
 pub enum PeerAuthState {
     /// Not authenticated.
-    Stranger,
+    Unauthenticated,
     /// Authenticated and accepted.
-    Proven(Arc<PeerIdentity>),
+    Authenticated(Arc<PeerIdentity>),
     /// The handshake failed; the connection must be closed.
     Failed,
 }
 
 /// State of one incoming connection, for its entire lifetime.
 pub struct InboundConnection {
-    door: Arc<PeerServer>,
+    server: Arc<PeerServer>,
     remote: SocketAddr,
-    standing: watch::Sender<PeerAuthState>,
+    auth_state: watch::Sender<PeerAuthState>,
     /// Identifies the TLS session, if the connection uses TLS.
     channel: OnceLock<ChannelBinding>,
     /// Set when the handshake begins. Only one handshake is allowed per connection.
-    used: AtomicBool,
+    handshake_started: AtomicBool,
     /// The member that was reported to the transport as connected. The transport is notified again when the
     /// connection closes.
-    arrived: OnceLock<Arc<PeerIdentity>>,
+    connected_member: OnceLock<Arc<PeerIdentity>>,
     /// Sends pings to check whether the caller is still alive.
     pings: AsyncMutex<Option<PingPong>>,
 }
@@ -203,7 +203,7 @@ impl InboundConnection {
 
     /// Subscribes to the authentication state.
     pub fn auth_state(&self) -> watch::Receiver<PeerAuthState> {
-        self.standing.subscribe()
+        self.auth_state.subscribe()
     }
 
     /// Attaches the handle for pinging the caller. Called by the task that drives the connection.
@@ -234,7 +234,7 @@ impl InboundConnection {
 
     /// Closes the connection.
     pub(super) fn close(&self) {
-        self.standing.send_replace(PeerAuthState::Failed);
+        self.auth_state.send_replace(PeerAuthState::Failed);
     }
 
     /// Returns the future that handles this request.
@@ -247,18 +247,18 @@ impl InboundConnection {
         exchange: PeerRequestExchange,
     ) -> Result<BoxFuture<'static, ()>, Box<PeerRequestExchange>> {
         let path = exchange.0.uri().path();
-        let standing = self.standing.borrow().clone();
+        let standing = self.auth_state.borrow().clone();
         match standing {
-            PeerAuthState::Stranger if path == HANDSHAKE_PATH && self.try_begin_handshake() => {
+            PeerAuthState::Unauthenticated if path == HANDSHAKE_PATH && self.try_begin_handshake() => {
                 Ok(Box::pin(self.clone().run_server_handshake(exchange)))
             }
-            PeerAuthState::Proven(from) if path == RAFT_PATH && from.kind == CallerKind::Member => Ok(
-                Box::pin(run_urgent(self.clone().receive_messages(from, exchange))),
+            PeerAuthState::Authenticated(from) if path == RAFT_PATH && from.kind == CallerKind::Member => Ok(
+                Box::pin(run_with_priority(self.clone().receive_messages(from, exchange))),
             ),
-            PeerAuthState::Proven(from) if path == CALL_PATH => {
+            PeerAuthState::Authenticated(from) if path == CALL_PATH => {
                 Ok(Box::pin(self.clone().handle_call(from, exchange)))
             }
-            PeerAuthState::Proven(from) if from.kind == CallerKind::Member => self.route_link(from, exchange),
+            PeerAuthState::Authenticated(from) if from.kind == CallerKind::Member => self.route_link(from, exchange),
             _ => Err(Box::new(exchange)),
         }
     }
@@ -268,7 +268,7 @@ impl InboundConnection {
         from: Arc<PeerIdentity>,
         exchange: PeerRequestExchange,
     ) -> Result<BoxFuture<'static, ()>, Box<PeerRequestExchange>> {
-        match (&self.door.links, LinkKind::from_path(exchange.0.uri().path())) {
+        match (&self.server.links, LinkKind::from_path(exchange.0.uri().path())) {
             (Some(links), Some(kind)) => Ok(Box::pin(links.clone().accept(from, kind, exchange))),
             _ => Err(Box::new(exchange)),
         }
@@ -276,26 +276,26 @@ impl InboundConnection {
 
     /// Marks the handshake as started. Returns true on the first call only.
     fn try_begin_handshake(&self) -> bool {
-        !self.used.swap(true, Ordering::AcqRel)
+        !self.handshake_started.swap(true, Ordering::AcqRel)
     }
 
     async fn run_server_handshake(self: Arc<InboundConnection>, exchange: PeerRequestExchange) {
         let standing = match timeout(PEER_HANDSHAKE_TIMEOUT, self.try_handshake(exchange)).await {
-            Ok(Ok(Some(peer))) => PeerAuthState::Proven(peer),
+            Ok(Ok(Some(peer))) => PeerAuthState::Authenticated(peer),
             Ok(Ok(None)) => PeerAuthState::Failed,
             Ok(Err(error)) => {
-                self.door.log_failure(
+                self.server.log_failure(
                     self.remote,
                     &format!("the connection was closed during the handshake: {error}"),
                 );
                 PeerAuthState::Failed
             }
             Err(_) => {
-                self.door.log_failure(self.remote, "the handshake timed out");
+                self.server.log_failure(self.remote, "the handshake timed out");
                 PeerAuthState::Failed
             }
         };
-        self.standing.send_replace(standing);
+        self.auth_state.send_replace(standing);
     }
 
     /// Returns `None` if the caller was rejected. In that case the reason has been sent to the caller, and the failure
@@ -307,30 +307,30 @@ impl InboundConnection {
         let (request, mut respond) = exchange;
         let mut body = request.into_body();
         let mut reply = respond.send_response(Response::new(()), false)?;
-        if !self.door.token.is_set() && !(self.door.is_local)(self.remote.ip()) {
-            self.door.log_failure(
+        if !self.server.token.is_set() && !(self.server.is_local)(self.remote.ip()) {
+            self.server.log_failure(
                 self.remote,
                 "the peer is on another machine and this node has no cluster token: set RNACOS_CLUSTER_TOKEN to the \
                  same secret on every node",
             );
             send_all(
                 &mut reply,
-                Frame::Refused(HandshakeRejection::LoopbackOnly).to_bytes(),
+                Frame::Rejected(HandshakeRejection::LoopbackOnly).to_bytes(),
                 true,
             )
             .await?;
             return Ok(None);
         }
-        let (channel, is_remote) = (self.channel.get(), !(self.door.is_local)(self.remote.ip()));
-        let needs_tls = self.door.token.tls().is_some_and(|tls| tls.is_required());
+        let (channel, is_remote) = (self.channel.get(), !(self.server.is_local)(self.remote.ip()));
+        let needs_tls = self.server.token.tls().is_some_and(|tls| tls.is_required());
         if needs_tls && is_remote && channel.is_none() {
-            self.door.log_failure(
+            self.server.log_failure(
                 self.remote,
                 "the peer does not use TLS, but this node has RNACOS_PEER_TLS=require",
             );
             send_all(
                 &mut reply,
-                Frame::Refused(HandshakeRejection::TlsNeeded).to_bytes(),
+                Frame::Rejected(HandshakeRejection::TlsNeeded).to_bytes(),
                 true,
             )
             .await?;
@@ -341,21 +341,21 @@ impl InboundConnection {
         let Frame::Hello(proof, hello) = next_frame(&mut body, &mut BytesMut::new()).await? else {
             return Err(StreamError::BadFrame);
         };
-        let server = self.door.local.get();
-        let token = &self.door.token.bound_to_channel(channel);
-        let mut verdict = handshake::verify(token, &server, &challenge, &proof, &hello);
+        let server = self.server.local.get();
+        let token = &self.server.token.bound_to_channel(channel);
+        let mut verdict = handshake::verify_hello(token, &server, &challenge, &proof, &hello);
         if let (Ok(_), Some((CallerKind::Member, caller, _))) = (&verdict.result, &verdict.caller)
-            && let Err(refused) = self.door.starts.check_caller(self, caller).await
+            && let Err(rejected) = self.server.known_boots.check_caller(self, caller).await
         {
-            verdict.result = Err(refused);
-            let proved = token.with_only_secret(verdict.secret);
-            verdict.reply = handshake::respond(&proved, &server, &challenge, &hello, &verdict.result);
+            verdict.result = Err(rejected);
+            let proved = token.with_only_secret(verdict.secret_index);
+            verdict.reply = handshake::build_reply(&proved, &server, &challenge, &hello, &verdict.result);
         }
         let frame = verdict.reply.to_bytes();
         let peer = self.report_handshake_result(verdict);
         if let Some(peer) = &peer {
             // The state is set before the response is sent, so that the caller's next request is accepted.
-            self.standing.send_replace(PeerAuthState::Proven(peer.clone()));
+            self.auth_state.send_replace(PeerAuthState::Authenticated(peer.clone()));
         }
         send_all(&mut reply, frame, true).await?;
         Ok(peer)
@@ -364,12 +364,12 @@ impl InboundConnection {
     /// Reports the result of a handshake to the service and the log.
     fn report_handshake_result(&self, verdict: HandshakeResult) -> Option<Arc<PeerIdentity>> {
         let Some((kind, identity, target)) = verdict.caller else {
-            let why = verdict
+            let reason = verdict
                 .result
                 .err()
-                .map(|refused| rejection_log_reason(&refused))
+                .map(|rejected| rejection_log_reason(&rejected))
                 .unwrap_or_default();
-            self.door.log_failure(self.remote, why);
+            self.server.log_failure(self.remote, reason);
             return None;
         };
         let version = verdict.result.as_ref().copied().unwrap_or(VERSION);
@@ -379,28 +379,28 @@ impl InboundConnection {
             identity,
             remote: self.remote,
         });
-        if let Err(refused) = verdict.result {
-            self.report_rejected_caller(&peer, &target, &refused);
+        if let Err(rejected) = verdict.result {
+            self.report_rejected_caller(&peer, &target, &rejected);
             return None;
         }
-        self.door.counts.admitted.fetch_add(1, Ordering::Relaxed);
+        self.server.counts.admitted.fetch_add(1, Ordering::Relaxed);
         debug!(node = peer.identity.node_id.0, kind = ?peer.kind, remote = %self.remote, "accepted peer connection");
         if kind == CallerKind::Member {
-            if let Some(seen) = target.conflicting_boot(&self.door.local.get()) {
-                self.door
+            if let Some(seen) = target.conflicting_boot(&self.server.local.get()) {
+                self.server
                     .service
                     .on_stale_data_directory(peer.identity.node_id, seen);
             }
-            if let Some(transport) = &self.door.transport
-                && self.arrived.set(peer.clone()).is_ok()
+            if let Some(transport) = &self.server.transport
+                && self.connected_member.set(peer.clone()).is_ok()
             {
                 let arrival = InboundSecurity {
-                    in_clear_text: self.channel.get().is_none(),
-                    with_old_token: self.door.token.is_being_rotated_out(verdict.secret),
+                    is_plaintext: self.channel.get().is_none(),
+                    has_old_token: self.server.token.is_being_rotated_out(verdict.secret_index),
                 };
                 transport.on_peer_connected(&peer, arrival);
             }
-            self.door.service.on_peer_authenticated(&peer);
+            self.server.service.on_peer_authenticated(&peer);
         }
         Some(peer)
     }
@@ -409,21 +409,21 @@ impl InboundConnection {
         &self,
         peer: &PeerIdentity,
         target: &ExpectedPeer,
-        refused: &HandshakeRejection,
+        rejected: &HandshakeRejection,
     ) {
-        self.door.counts.refused.fetch_add(1, Ordering::Relaxed);
+        self.server.counts.refused.fetch_add(1, Ordering::Relaxed);
         let who = (self.remote.ip(), peer.identity.node_id);
-        if let Some(silent) = self.door.strangers.record(who, clock::now()) {
+        if let Some(silent) = self.server.rejected_callers.record(who, clock::now()) {
             let (node, address) = (peer.identity.node_id.0, &peer.identity.address);
             let (kind, remote) = (peer.kind, self.remote);
-            if refused.needs_operator() {
+            if rejected.needs_operator() {
                 warn!(
                     node,
                     address,
                     ?kind,
                     %remote,
                     silent,
-                    "rejected peer connection; this node continues to serve. Response sent to the peer: {refused}"
+                    "rejected peer connection; this node continues to serve. Response sent to the peer: {rejected}"
                 );
             } else {
                 info!(
@@ -432,11 +432,11 @@ impl InboundConnection {
                     ?kind,
                     %remote,
                     silent,
-                    "rejected peer connection. Response sent to the peer: {refused}"
+                    "rejected peer connection. Response sent to the peer: {rejected}"
                 );
             }
         }
-        self.door.service.on_caller_rejected(peer, target, refused);
+        self.server.service.on_caller_rejected(peer, target, rejected);
     }
 
     /// Reads frames until the stream ends. A malformed frame closes only this stream, not the connection.
@@ -451,7 +451,7 @@ impl InboundConnection {
             return;
         };
         let mut unframer = MessageFrameDecoder::default();
-        let stop = self.door.stop.wait_for_signal();
+        let stop = self.server.stop.wait_for_signal();
         tokio::pin!(stop);
         loop {
             let chunk = tokio::select! {
@@ -459,12 +459,12 @@ impl InboundConnection {
                 () = &mut stop => break,
             };
             let Ok(Some(chunk)) = chunk else { break };
-            if matches!(*self.standing.borrow(), PeerAuthState::Failed) {
+            if matches!(*self.auth_state.borrow(), PeerAuthState::Failed) {
                 break;
             }
             if let Err(error) = self.process_chunk(&from, &mut unframer, &chunk) {
-                self.door.counts.malformed.fetch_add(1, Ordering::Relaxed);
-                if let Some(silent) = self.door.failures.record(self.remote.ip(), clock::now()) {
+                self.server.counts.malformed.fetch_add(1, Ordering::Relaxed);
+                if let Some(silent) = self.server.failures.record(self.remote.ip(), clock::now()) {
                     let node = from.identity.node_id.0;
                     warn!(
                         node,
@@ -486,7 +486,7 @@ impl InboundConnection {
         unframer: &mut MessageFrameDecoder,
         chunk: &[u8],
     ) -> Result<(), DecodeError> {
-        let counts = &self.door.counts;
+        let counts = &self.server.counts;
         let mut messages = Vec::new();
         let result = unframer.feed(chunk, |frame| match wire::decode(frame) {
             Ok(message) if is_sent_by_peer(from, &message) => {
@@ -508,7 +508,7 @@ impl InboundConnection {
             counts
                 .messages
                 .fetch_add(messages.len() as u64, Ordering::Relaxed);
-            self.door.service.on_raft_messages(from, messages);
+            self.server.service.on_raft_messages(from, messages);
         }
         result
     }
@@ -528,7 +528,7 @@ impl InboundConnection {
         };
         let outcome = tokio::select! {
             outcome = timeout(PEER_CALL_TIMEOUT, work) => outcome,
-            () = self.door.stop.wait_for_signal() => return,
+            () = self.server.stop.wait_for_signal() => return,
         };
         match outcome {
             Ok(Ok(())) => {}
@@ -562,13 +562,13 @@ impl InboundConnection {
                 "this type of caller is not allowed to send this request",
             );
         }
-        self.door.service.call(from, call).await
+        self.server.service.call(from, call).await
     }
 }
 
 impl Drop for InboundConnection {
     fn drop(&mut self) {
-        if let (Some(peer), Some(transport)) = (self.arrived.get(), &self.door.transport) {
+        if let (Some(peer), Some(transport)) = (self.connected_member.get(), &self.server.transport) {
             transport.on_peer_disconnected(peer);
         }
     }
@@ -583,8 +583,8 @@ fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
 }
 
 /// The reason to write to this node's log. The caller gets the message of the `HandshakeRejection`.
-fn rejection_log_reason(refused: &HandshakeRejection) -> &'static str {
-    match refused {
+fn rejection_log_reason(rejected: &HandshakeRejection) -> &'static str {
+    match rejected {
         HandshakeRejection::TokenUnset => {
             "the peer uses a cluster token, but this node has none: set RNACOS_CLUSTER_TOKEN to the same secret on \
              every node"

@@ -35,8 +35,8 @@ pub trait PeerService: Send + Sync + 'static {
     /// Called when an authenticated caller was rejected. `target` is the node it expected. If a *member* of another
     /// cluster calls this address, that cluster lists this address or this node ID as its own, so a node that is about
     /// to bootstrap a cluster must not do so. A node that is already part of a cluster can ignore the event.
-    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, why: &HandshakeRejection) {
-        let _ = (caller, target, why);
+    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, reason: &HandshakeRejection) {
+        let _ = (caller, target, reason);
     }
 
     /// Called when a member has seen boot `seen` of this node, which is newer than this process or belongs to another
@@ -53,7 +53,7 @@ pub trait PeerService: Send + Sync + 'static {
     }
 
     /// Called when the node at a member's address has rejected this node.
-    fn on_rejected_by_peer(&self, peer: NodeId, why: &HandshakeRejection) {
-        let _ = (peer, why);
+    fn on_rejected_by_peer(&self, peer: NodeId, reason: &HandshakeRejection) {
+        let _ = (peer, reason);
     }
 }

@@ -19,7 +19,7 @@ pub(super) enum StreamError {
     Ended,
     /// The peer does not respond to pings.
     #[error("ping timed out")]
-    Silent,
+    Unresponsive,
     /// The peer sent more data than the size limit allows.
     #[error("the stream data exceeds {0} bytes")]
     TooLarge(usize),

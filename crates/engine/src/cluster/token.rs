@@ -44,9 +44,9 @@ pub struct ClusterToken {
     /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
     /// Number of trailing secrets that are only alternative forms of the preceding ones.
-    other_forms: usize,
+    alternative_count: usize,
     tls: Option<Connector>,
-    known: DialHints,
+    dial_hints: DialHints,
 }
 
 impl ClusterToken {
@@ -59,9 +59,9 @@ impl ClusterToken {
         let secrets = parts.into_iter().chain(whole);
         ClusterToken {
             secrets: secrets.map(|secret| secret.as_bytes().into()).collect(),
-            other_forms: usize::from(is_list),
+            alternative_count: usize::from(is_list),
             tls: None,
-            known: DialHints::default(),
+            dial_hints: DialHints::default(),
         }
     }
 
@@ -101,7 +101,7 @@ impl ClusterToken {
         let secrets = self.secrets.iter().cloned().chain([quoted.as_bytes().into()]);
         ClusterToken {
             secrets: secrets.collect(),
-            other_forms: self.other_forms + 1,
+            alternative_count: self.alternative_count + 1,
             ..self
         }
     }
@@ -118,7 +118,7 @@ impl ClusterToken {
 
     /// Number of tokens. More than one during token rotation.
     pub fn count(&self) -> usize {
-        self.secrets.len() - self.other_forms
+        self.secrets.len() - self.alternative_count
     }
 
     /// Returns whether the token at this index is being rotated out.
@@ -133,13 +133,13 @@ impl ClusterToken {
 
     /// The dial hints for the addresses of other nodes.
     pub(super) fn dial_hints(&self) -> &DialHints {
-        &self.known
+        &self.dial_hints
     }
 
     /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
     /// never comes first: the node may have restarted with the new one since the last connection.
     pub(super) fn secret_order(&self, address: &str) -> Vec<usize> {
-        let accepted = self.known.get(address).secret;
+        let accepted = self.dial_hints.get(address).secret_index;
         let first = if self.is_being_rotated_out(accepted) {
             0
         } else {
@@ -154,7 +154,7 @@ impl ClusterToken {
     pub(super) fn with_only_secret(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),
-            other_forms: 0,
+            alternative_count: 0,
             ..self.clone()
         }
     }
@@ -166,7 +166,7 @@ impl ClusterToken {
             return self.clone();
         };
         let bind = |secret: &Arc<[u8]>| {
-            let bound = mac(secret, CHANNEL_LABEL, channel, &[], &[])
+            let bound = handshake_hmac(secret, CHANNEL_LABEL, channel, &[], &[])
                 .finalize()
                 .into_bytes();
             bound.as_slice().into()
@@ -179,7 +179,7 @@ impl ClusterToken {
 
     /// Computes the caller's proof with the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
-        mac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
+        handshake_hmac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
             .finalize()
             .into_bytes()
             .into()
@@ -193,7 +193,7 @@ impl ClusterToken {
         proof: &Proof,
     ) -> Option<usize> {
         let is_proved = |secret: &[u8]| {
-            mac(secret, CALLER_LABEL, challenge, hello, &[])
+            handshake_hmac(secret, CALLER_LABEL, challenge, hello, &[])
                 .verify_slice(proof)
                 .is_ok()
         };
@@ -204,8 +204,8 @@ impl ClusterToken {
     }
 
     /// Computes the called node's proof with the first secret. `hello` contains the caller's nonce.
-    pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
-        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
+    pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], response: &[u8]) -> Proof {
+        handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
             .finalize()
             .into_bytes()
             .into()
@@ -217,10 +217,10 @@ impl ClusterToken {
         &self,
         challenge: &Nonce,
         hello: &[u8],
-        answer: &[u8],
+        response: &[u8],
         proof: &Proof,
     ) -> bool {
-        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
+        handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
             .verify_slice(proof)
             .is_ok()
     }
@@ -232,7 +232,7 @@ impl ClusterToken {
     }
 }
 
-fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Hmac<Sha256> {
+fn handshake_hmac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], response: &[u8]) -> Hmac<Sha256> {
     let mut mac =
         Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);
@@ -240,8 +240,8 @@ fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8])
     // The lengths come first, so that different inputs never produce the same bytes.
     mac.update(&(hello.len() as u64).to_be_bytes());
     mac.update(hello);
-    mac.update(&(answer.len() as u64).to_be_bytes());
-    mac.update(answer);
+    mac.update(&(response.len() as u64).to_be_bytes());
+    mac.update(response);
     mac
 }
 
@@ -306,9 +306,9 @@ mod tests {
         assert!(is_proof(&here, &nonce, b"hello", &bound));
         assert!(!is_proof(&there, &nonce, b"hello", &bound), "of another channel");
         assert!(!is_proof(&token, &nonce, b"hello", &bound));
-        let answer = token.server_proof(&nonce, b"hello", b"welcome");
-        assert!(token.verify_server_proof(&nonce, b"hello", b"welcome", &answer));
-        assert!(!token.verify_server_proof(&nonce, b"hellow", b"elcome", &answer));
+        let response = token.server_proof(&nonce, b"hello", b"welcome");
+        assert!(token.verify_server_proof(&nonce, b"hello", b"welcome", &response));
+        assert!(!token.verify_server_proof(&nonce, b"hellow", b"elcome", &response));
     }
 
     #[test]

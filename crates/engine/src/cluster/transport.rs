@@ -17,9 +17,9 @@ use super::dial::Credentials;
 use super::identity::{ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX};
 use super::link::LinkHub;
-use super::peer::{InboundSecurity, Peer, PeerParts, PeerView};
+use super::peer::{InboundSecurity, Peer, PeerParts, PeerConnectionStatus};
 use super::service::PeerService;
-use super::wire::weight_bytes;
+use super::wire::accounted_size_bytes;
 use crate::clock;
 use crate::shutdown::Shutdown;
 
@@ -48,15 +48,15 @@ struct Routes {
     members: BTreeMap<NodeId, Arc<Peer>>,
     /// Nodes of this cluster that have connected but are not in the known membership, or not with this incarnation.
     /// They must get responses: a new member may not know its leader yet, and vice versa.
-    guests: BTreeMap<NodeId, NonMemberPeer>,
+    non_members: BTreeMap<NodeId, NonMemberPeer>,
 }
 
 #[derive(Clone)]
 struct NonMemberPeer {
     peer: Arc<Peer>,
     /// Number of connections from this non-member node.
-    visits: usize,
-    seen: Instant,
+    connections: usize,
+    last_seen: Instant,
 }
 
 impl std::fmt::Debug for Transport {
@@ -89,12 +89,12 @@ impl Transport {
             debug!(to = to.0, "dropped message to a node with an unknown address");
             return;
         };
-        if weight_bytes(&message) > FORWARD_BYTES_MAX && matches!(message.body, Body::Forward(_)) {
+        if accounted_size_bytes(&message) > FORWARD_BYTES_MAX && matches!(message.body, Body::Forward(_)) {
             split_forwarded_proposals(message)
                 .into_iter()
-                .for_each(|message| push(peer, message));
+                .for_each(|message| enqueue_message(peer, message));
         } else {
-            push(peer, message);
+            enqueue_message(peer, message);
         }
     }
 
@@ -156,7 +156,7 @@ impl Transport {
             cluster_id: credentials.identity.cluster_id,
             node_id: Some(to.id),
             incarnation: Some(to.incarnation),
-            newest: credentials.starts.newest_boot(to.id, to.incarnation),
+            newest: credentials.known_boots.newest_boot(to.id, to.incarnation),
         };
         let mut client =
             PeerClient::connect(&to.address, credentials, target, within.min(DIAL_TIMEOUT)).await?;
@@ -164,19 +164,19 @@ impl Transport {
     }
 
     /// State of all peers: members first, then connected non-members, each ordered by ID.
-    pub fn peers(&self) -> Vec<PeerView> {
+    pub fn peers(&self) -> Vec<PeerConnectionStatus> {
         let routes = self.0.routes.load();
-        let guests = routes.guests.values().map(|guest| &guest.peer);
+        let guests = routes.non_members.values().map(|guest| &guest.peer);
         routes
             .members
             .values()
             .chain(guests)
-            .map(|peer| peer.view())
+            .map(|peer| peer.status())
             .collect()
     }
 
     /// Number of messages dropped because the receiver was unknown.
-    pub fn unknown_receiver_drops(&self) -> u64 {
+    pub fn unroutable_message_count(&self) -> u64 {
         self.0.unknown.load(Ordering::Relaxed)
     }
 
@@ -200,10 +200,10 @@ impl Transport {
                 member.notify_inbound_connection();
                 return;
             }
-            if let Some(guest) = routes.guests.get_mut(&id) {
+            if let Some(guest) = routes.non_members.get_mut(&id) {
                 if guest.peer.incarnation() == incarnation {
-                    guest.visits += 1;
-                    guest.seen = clock::now();
+                    guest.connections += 1;
+                    guest.last_seen = clock::now();
                     guest.peer.set_address(address);
                     return;
                 }
@@ -218,12 +218,12 @@ impl Transport {
                 },
                 true,
             );
-            routes.guests.insert(
+            routes.non_members.insert(
                 id,
                 NonMemberPeer {
                     peer,
-                    visits: 1,
-                    seen: clock::now(),
+                    connections: 1,
+                    last_seen: clock::now(),
                 },
             );
         });
@@ -232,31 +232,31 @@ impl Transport {
     /// Called when an incoming connection from `caller` has closed.
     pub(super) fn on_peer_disconnected(&self, caller: &PeerIdentity) {
         let id = caller.identity.node_id;
-        let has_guest = self.0.routes.load().guests.contains_key(&id);
+        let has_guest = self.0.routes.load().non_members.contains_key(&id);
         if !has_guest {
             return;
         }
         self.update_routes(|routes| {
-            let Some(guest) = routes.guests.get_mut(&id) else {
+            let Some(guest) = routes.non_members.get_mut(&id) else {
                 return;
             };
             if guest.peer.incarnation() != caller.identity.incarnation {
                 return;
             }
-            guest.visits = guest.visits.saturating_sub(1);
-            if guest.visits == 0 {
+            guest.connections = guest.connections.saturating_sub(1);
+            if guest.connections == 0 {
                 guest.peer.mark_as_left();
-                routes.guests.remove(&id);
+                routes.non_members.remove(&id);
             }
         });
     }
 
-    fn start_peer(&self, member: &Member, guest: bool) -> Arc<Peer> {
+    fn start_peer(&self, member: &Member, is_non_member: bool) -> Arc<Peer> {
         let parts = PeerParts {
             id: member.id,
             incarnation: member.incarnation,
             address: member.address.clone(),
-            guest,
+            is_non_member,
             credentials: self.0.credentials.clone(),
             service: self.0.service.clone(),
         };
@@ -280,7 +280,7 @@ impl Routes {
     /// and added again, a lagging member only knows the earlier incarnation, but must be able to respond to the new
     /// one.
     fn peer(&self, id: NodeId) -> Option<&Peer> {
-        let guest = self.guests.get(&id).map(|guest| &*guest.peer);
+        let guest = self.non_members.get(&id).map(|guest| &*guest.peer);
         match self.members.get(&id) {
             Some(member) if guest.is_none() || member.is_up() => Some(member),
             _ => guest,
@@ -289,35 +289,35 @@ impl Routes {
 
     fn remove_non_member_if_joined(&mut self, member: &Member) {
         if self
-            .guests
+            .non_members
             .get(&member.id)
             .is_some_and(|guest| guest.peer.incarnation() == member.incarnation)
-            && let Some(guest) = self.guests.remove(&member.id)
+            && let Some(guest) = self.non_members.remove(&member.id)
         {
             guest.peer.mark_as_left();
         }
     }
 
     fn evict_non_member_if_full(&mut self) {
-        while self.guests.len() >= NON_MEMBER_PEERS_MAX {
+        while self.non_members.len() >= NON_MEMBER_PEERS_MAX {
             let Some(oldest) = self
-                .guests
+                .non_members
                 .iter()
-                .min_by_key(|(_, guest)| guest.seen)
+                .min_by_key(|(_, guest)| guest.last_seen)
                 .map(|(id, _)| *id)
             else {
                 return;
             };
-            if let Some(guest) = self.guests.remove(&oldest) {
+            if let Some(guest) = self.non_members.remove(&oldest) {
                 guest.peer.mark_as_left();
             }
         }
     }
 }
 
-fn push(peer: &Peer, message: Message) {
-    let weight = weight_bytes(&message);
-    peer.push(message, weight);
+fn enqueue_message(peer: &Peer, message: Message) {
+    let weight = accounted_size_bytes(&message);
+    peer.enqueue(message, weight);
 }
 
 /// Splits forwarded proposals that would not fit into one frame, or would delay other messages, into several equivalent

@@ -26,7 +26,7 @@ use super::limits::FRAME_BYTES_MAX;
 pub(super) use conversions::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
-    refusal_to_proto, space_from_number, space_to_number,
+    refusal_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
 };
 use proto::cluster as pb;
 
@@ -63,7 +63,7 @@ pub enum DecodeError {
 }
 
 /// The size of a message as counted against queue limits: the payload plus a fixed overhead.
-pub fn weight_bytes(message: &Message) -> usize {
+pub fn accounted_size_bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
         Body::Snapshot(chunk) => chunk.data.len() + 64 * chunk.meta.configuration.members.len(),
@@ -82,7 +82,7 @@ pub fn weight_bytes(message: &Message) -> usize {
 /// [`EncodeError::TooLarge`]; `out` is left unchanged.
 pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> {
     let start = out.len();
-    out.reserve(weight_bytes(message));
+    out.reserve(accounted_size_bytes(message));
     out.put_bytes(0, 2 * LENGTH_BYTES);
     let head = message::to_proto(message);
     let head_bytes = head.encoded_len();

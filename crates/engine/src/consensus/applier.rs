@@ -24,7 +24,7 @@ const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 pub(super) enum ApplierTask {
     Apply(Vec<Entry>),
     Install(SnapshotMeta),
-    MakeSnapshot,
+    CreateSnapshot,
     Compact,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct ApplierParts {
 impl Applier {
     pub(super) fn start(parts: ApplierParts) -> std::io::Result<Applier> {
         let (work, queue) = mpsc::channel(APPLIER_QUEUE_MAX);
-        let worker = Worker {
+        let worker = ApplierWorker {
             parts,
             bytes_since_compaction: 0,
             compacted: Index(0),
@@ -95,7 +95,7 @@ impl Applier {
     }
 }
 
-struct Worker {
+struct ApplierWorker {
     parts: ApplierParts,
     bytes_since_compaction: usize,
     /// The last compaction index that was reported to the node loop.
@@ -106,7 +106,7 @@ struct Worker {
     snapshotting: Arc<AtomicBool>,
 }
 
-impl Worker {
+impl ApplierWorker {
     /// Reports a panic (a failed assertion in the state machine) like any other failure. Otherwise a leader whose
     /// applier has died would keep committing writes and never respond to them.
     fn run_catching_panics(self, queue: mpsc::Receiver<ApplierTask>) {
@@ -161,7 +161,7 @@ impl Worker {
         match work {
             ApplierTask::Apply(entries) => self.apply_batch(&entries)?,
             ApplierTask::Install(meta) => self.install_snapshot(meta)?,
-            ApplierTask::MakeSnapshot => self.create_snapshot(),
+            ApplierTask::CreateSnapshot => self.create_snapshot(),
             ApplierTask::Compact if self.is_corrupt() => {}
             ApplierTask::Compact => self.sync_for_compaction(),
         }
@@ -236,7 +236,7 @@ impl Worker {
                 let event = match tables.sync() {
                     Ok(synced) => NodeEvent::Compact(synced.id.index),
                     // The log is not compacted because of low disk space, which `storage` reports.
-                    Err(StorageError::NoRoom(_)) => {
+                    Err(StorageError::InsufficientSpace(_)) => {
                         syncing.store(false, Ordering::Release);
                         return;
                     }
@@ -280,7 +280,7 @@ impl Worker {
         let mut is_logged = false;
         while !self.parts.events.is_closed() {
             let no_room = match self.parts.state.install_snapshot(&self.parts.snapshots, meta) {
-                Err(ApplyError::Storage(StorageError::NoRoom(no_room))) => no_room,
+                Err(ApplyError::Storage(StorageError::InsufficientSpace(no_room))) => no_room,
                 installed => return installed.map(Some).map_err(|fault| fault.to_string()),
             };
             if !std::mem::replace(&mut is_logged, true) {
@@ -309,7 +309,7 @@ impl Worker {
         let spawned = std::thread::Builder::new()
             .name("snapshot".into())
             .spawn(move || {
-                let made = match snapshots.create_from_view(&view, &configuration) {
+                let created = match snapshots.create_from_view(&view, &configuration) {
                     Ok(meta) => Some(meta),
                     Err(error) => {
                         tracing::error!(
@@ -322,7 +322,7 @@ impl Worker {
                 // The flag is cleared before the result is reported, since the raft core may request the next
                 // snapshot immediately.
                 snapshotting.store(false, Ordering::Release);
-                drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
+                drop(events.blocking_send(NodeEvent::SnapshotCreated(created)));
             });
         if let Err(error) = spawned {
             tracing::error!(
@@ -330,7 +330,7 @@ impl Worker {
                 "failed to start the snapshot thread; will retry when a snapshot is needed"
             );
             self.snapshotting.store(false, Ordering::Release);
-            self.send_event(NodeEvent::SnapshotMade(None));
+            self.send_event(NodeEvent::SnapshotCreated(None));
         }
     }
 

@@ -67,19 +67,19 @@ pub enum ReadError {
 
 /// A request to the node loop.
 #[derive(Debug)]
-pub(crate) enum Request {
+pub(crate) enum NodeRequest {
     Propose(OperationTicket),
     Read {
         id: ReadId,
-        answer: oneshot::Sender<Result<Index, Refusal>>,
+        reply: oneshot::Sender<Result<Index, Refusal>>,
     },
     Change {
         change: Change,
-        answer: oneshot::Sender<Result<EntryId, Refusal>>,
+        reply: oneshot::Sender<Result<EntryId, Refusal>>,
     },
     Transfer {
         to: Option<NodeId>,
-        answer: oneshot::Sender<Refusal>,
+        reply: oneshot::Sender<Refusal>,
     },
     Compact,
 }
@@ -87,12 +87,12 @@ pub(crate) enum Request {
 /// Handle to the node loop. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<HandleState>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) requests: mpsc::Sender<Request>,
+pub(crate) struct HandleState {
+    pub(crate) requests: mpsc::Sender<NodeRequest>,
     pub(crate) pending: Arc<PendingOperations>,
     /// ID of the most recent linearizable read. IDs start after [`super::pending::first_id`].
     pub(crate) reads: AtomicU64,
@@ -161,16 +161,16 @@ impl Handle {
             pending: &self.shared.pending,
             ticket: Some(ticket),
         };
-        match self.shared.requests.try_send(Request::Propose(ticket)) {
+        match self.shared.requests.try_send(NodeRequest::Propose(ticket)) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(ProposeError::Overloaded),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(ProposeError::Stopping),
         }
-        let Ok(answer) = tokio::time::timeout_at(deadline, outcome).await else {
+        let Ok(response) = tokio::time::timeout_at(deadline, outcome).await else {
             return Err(cancelled.abandon_operation());
         };
         cancelled.disarm();
-        answer.unwrap_or(Err(ProposeError::Unknown))
+        response.unwrap_or(Err(ProposeError::Unknown))
     }
 
     /// For dry runs: rejects a command that is too large, or for which this node has too little disk space.
@@ -201,12 +201,12 @@ impl Handle {
         let mut timeout = READ_INDEX_ROUND_TIMEOUT;
         loop {
             let round_ends = deadline.min(crate::clock::now() + timeout);
-            match tokio::time::timeout_at(round_ends, self.read_round()).await {
+            match tokio::time::timeout_at(round_ends, self.run_read_index_round()).await {
                 Ok(Ok(index)) => {
                     return self.wait_applied(index, deadline).await;
                 }
                 Ok(Err(ReadRoundError::Failed(error))) => return Err(error),
-                Ok(Err(ReadRoundError::Again)) => {
+                Ok(Err(ReadRoundError::Retry)) => {
                     // No leader is known. Wait for a status change instead of retrying in a busy loop.
                     let mut status = self.shared.status.clone();
                     status.mark_unchanged();
@@ -249,11 +249,11 @@ impl Handle {
     /// # Errors
     /// The core's rejection, or `NoLeader` if the node is stopping.
     pub async fn change(&self, change: Change) -> Result<EntryId, Refusal> {
-        let (answer, outcome) = oneshot::channel();
+        let (reply, outcome) = oneshot::channel();
         if self
             .shared
             .requests
-            .send(Request::Change { change, answer })
+            .send(NodeRequest::Change { change, reply })
             .await
             .is_err()
         {
@@ -273,11 +273,11 @@ impl Handle {
         if !now.leads() {
             return Err(now.leader().map_or(Refusal::NoLeader, Refusal::NotLeader));
         }
-        let (answer, refusal) = oneshot::channel();
+        let (reply, rejection) = oneshot::channel();
         if self
             .shared
             .requests
-            .send(Request::Transfer { to, answer })
+            .send(NodeRequest::Transfer { to, reply })
             .await
             .is_err()
         {
@@ -286,7 +286,7 @@ impl Handle {
         let handed_over = status.wait_for(|status| !status.leads());
         tokio::select! {
             biased;
-            Ok(refusal) = refusal => Err(refusal),
+            Ok(rejection) = rejection => Err(rejection),
             handed = handed_over => handed.map(drop).map_err(|_| Refusal::NoLeader),
             () = tokio::time::sleep_until(deadline) => Err(Refusal::Transferring),
         }
@@ -296,7 +296,7 @@ impl Handle {
     /// wait for completion.
     pub async fn compact(&self) {
         // The send fails if the loop has exited, in which case no compaction is needed.
-        drop(self.shared.requests.send(Request::Compact).await);
+        drop(self.shared.requests.send(NodeRequest::Compact).await);
     }
 
     /// Current status of the node.
@@ -359,10 +359,10 @@ impl Handle {
         }
     }
 
-    async fn read_round(&self) -> Result<Index, ReadRoundError> {
+    async fn run_read_index_round(&self) -> Result<Index, ReadRoundError> {
         let id = ReadId(self.shared.reads.fetch_add(1, Ordering::Relaxed) + 1);
-        let (answer, index) = oneshot::channel();
-        match self.shared.requests.try_send(Request::Read { id, answer }) {
+        let (reply, index) = oneshot::channel();
+        match self.shared.requests.try_send(NodeRequest::Read { id, reply }) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => {
                 return Err(ReadRoundError::Failed(ReadError::Overloaded));
@@ -374,14 +374,14 @@ impl Handle {
         match index.await {
             Ok(Ok(index)) => Ok(index),
             Ok(Err(Refusal::Overloaded)) => Err(ReadRoundError::Failed(ReadError::Overloaded)),
-            Ok(Err(_passing)) => Err(ReadRoundError::Again),
+            Ok(Err(_passing)) => Err(ReadRoundError::Retry),
             Err(_loop_gone) => Err(ReadRoundError::Failed(ReadError::Stopping)),
         }
     }
 }
 
 enum ReadRoundError {
-    Again,
+    Retry,
     Failed(ReadError),
 }
 

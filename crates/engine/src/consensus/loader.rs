@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;
 
-use raft::{Load, LoadResult, LoadTarget};
+use raft::{LoadRequest, LoadResult, LoadTarget};
 use storage::{LogReader, ReadError, Snapshots};
 use tokio::sync::mpsc;
 
@@ -13,21 +13,21 @@ use super::node::{NodeEvent, panic_reason};
 const LOADS_MAX: usize = 4_096;
 
 #[derive(Debug)]
-pub(super) struct Loader {
-    loads: Option<mpsc::Sender<Load>>,
+pub(super) struct LogLoader {
+    loads: Option<mpsc::Sender<LoadRequest>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Loader {
+impl LogLoader {
     pub(super) fn start(
         reader: LogReader,
         snapshots: Snapshots,
         events: mpsc::Sender<NodeEvent>,
-    ) -> std::io::Result<Loader> {
-        let (loads, mut queue) = mpsc::channel::<Load>(LOADS_MAX);
+    ) -> std::io::Result<LogLoader> {
+        let (loads, mut queue) = mpsc::channel::<LoadRequest>(LOADS_MAX);
         let thread = std::thread::Builder::new().name("loader".into()).spawn(move || {
             while let Some(load) = queue.blocking_recv() {
-                let work = AssertUnwindSafe(|| read(&reader, &snapshots, load.what));
+                let work = AssertUnwindSafe(|| load_from_disk(&reader, &snapshots, load.target));
                 let event = match catch_unwind(work) {
                     Ok(Ok(result)) => NodeEvent::Loaded { id: load.id, result },
                     Ok(Err(error)) => NodeEvent::Failed(format!("failed to read the raft log: {error}")),
@@ -38,18 +38,18 @@ impl Loader {
                 }
             }
         })?;
-        Ok(Loader {
+        Ok(LogLoader {
             loads: Some(loads),
             thread: Some(thread),
         })
     }
 
     /// Weak reference to the queue, for measuring its length.
-    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<Load>> {
+    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<LoadRequest>> {
         self.loads.as_ref().map(mpsc::Sender::downgrade)
     }
 
-    pub(super) fn submit(&self, load: Load) {
+    pub(super) fn submit(&self, load: LoadRequest) {
         if let Some(sender) = &self.loads
             && let Err(mpsc::error::TrySendError::Full(load)) = sender.try_send(load)
         {
@@ -70,11 +70,11 @@ impl Loader {
     }
 }
 
-fn read(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<LoadResult, ReadError> {
+fn load_from_disk(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<LoadResult, ReadError> {
     match what {
         LoadTarget::Entries { range, bytes_max } => match reader.entries(range, bytes_max) {
             Ok(entries) => Ok(LoadResult::Entries(entries)),
-            Err(ReadError::Gone { .. }) => Ok(LoadResult::Gone),
+            Err(ReadError::Compacted { .. }) => Ok(LoadResult::Gone),
             Err(error) => Err(error),
         },
         LoadTarget::Chunk {

@@ -25,14 +25,14 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::applier::{Applier, ApplierParts, ApplierTask};
-use super::handle::{Handle, ProposeError, REQUESTS_MAX, Request, Shared};
-use super::loader::Loader;
-use super::pending::{PendingOperations, ReadyAttempt, first_id};
+use super::handle::{Handle, ProposeError, REQUESTS_MAX, NodeRequest, HandleState};
+use super::loader::LogLoader;
+use super::pending::{PendingOperations, ReadyAttempt, request_id_base};
 use super::ports::Transport;
-use super::queues::{Batch, Inbox, InboxLoad, MESSAGES_MAX, QueueGauges};
+use super::queues::{MessageBatch, Inbox, InboxCounters, MESSAGES_MAX, QueueGauges};
 use super::rounds::RoundBatcher;
 use super::status::{self, Counts, NodeStatus};
-use super::ticks::{TICK, Ticks};
+use super::ticks::{TICK, TickTimer};
 use crate::clock;
 use crate::shutdown::Shutdown;
 use domain::model::OperationId;
@@ -70,7 +70,7 @@ pub(super) enum NodeEvent {
         id: LoadId,
         result: LoadResult,
     },
-    SnapshotMade(Option<SnapshotMeta>),
+    SnapshotCreated(Option<SnapshotMeta>),
     Installed(SnapshotMeta),
     /// A snapshot from the leader was rejected.
     SnapshotRefused {
@@ -124,13 +124,13 @@ pub struct Node {
     identity: Identity,
     transport: Arc<dyn Transport>,
     applier: Applier,
-    loader: Loader,
+    loader: LogLoader,
     pending: Arc<PendingOperations>,
-    messages: mpsc::Receiver<Batch>,
-    inbox: Arc<InboxLoad>,
+    messages: mpsc::Receiver<MessageBatch>,
+    inbox: Arc<InboxCounters>,
     unreachable: mpsc::Receiver<NodeId>,
     events: mpsc::Receiver<NodeEvent>,
-    requests: mpsc::Receiver<Request>,
+    requests: mpsc::Receiver<NodeRequest>,
     /// The log writer must be declared after `events`. Fields are dropped in order, and dropping this one
     /// waits for the log thread, which may itself wait for space in the `events` queue.
     log: WriterHandle,
@@ -141,7 +141,7 @@ pub struct Node {
     next_control: u64,
     /// Ticks since the start, used to schedule retries.
     tick: u64,
-    ticks: Ticks,
+    ticks: TickTimer,
     /// When the status was last published. `is_published` is true if nothing has happened since.
     published_at: Instant,
     is_published: bool,
@@ -180,8 +180,8 @@ impl ControlRequest {
     /// True if the caller is no longer waiting for the response.
     fn is_closed(&self) -> bool {
         match self {
-            ControlRequest::Change(answer) => answer.is_closed(),
-            ControlRequest::Transfer(answer) => answer.is_closed(),
+            ControlRequest::Change(response) => response.is_closed(),
+            ControlRequest::Transfer(response) => response.is_closed(),
         }
     }
 }
@@ -222,8 +222,8 @@ impl Node {
         let (applied_sender, applied) = watch::channel(applied_at_start);
         let events_weak = event_sender.downgrade();
         let pending = Arc::new(PendingOperations::new(&identity));
-        let log = start_log(writer, transport.clone(), event_sender.clone())?;
-        let loader = Loader::start(reader, snapshots.clone(), event_sender.clone())?;
+        let log = start_log_writer(writer, transport.clone(), event_sender.clone())?;
+        let loader = LogLoader::start(reader, snapshots.clone(), event_sender.clone())?;
         let applier = Applier::start(ApplierParts {
             state,
             snapshots,
@@ -261,10 +261,10 @@ impl Node {
         let (status, status_receiver) = watch::channel(Arc::new(first));
         let (session_sender, session_open) = watch::channel(false);
         let handle = Handle {
-            shared: Arc::new(Shared {
+            shared: Arc::new(HandleState {
                 requests: request_sender,
                 pending: pending.clone(),
-                reads: first_id(identity.incarnation, identity.boot).into(),
+                reads: request_id_base(identity.incarnation, identity.boot).into(),
                 session,
                 status: status_receiver,
                 applied,
@@ -290,7 +290,7 @@ impl Node {
             control: HashMap::new(),
             next_control: FIRST_CONTROL_ID,
             tick: 0,
-            ticks: Ticks::new(clock::now()),
+            ticks: TickTimer::new(clock::now()),
             published_at: clock::now(),
             is_published: false,
             role,
@@ -488,7 +488,7 @@ impl Node {
         // A message without proposals, which no correct peer sends, must not stay in the list.
         let writes = writes.max(self.forwards.len());
         self.rounds
-            .is_due(writes, self.raft.is_committing(), clock::now())
+            .is_due(writes, self.raft.has_uncommitted_entries(), clock::now())
     }
 
     fn on_event(&mut self, event: NodeEvent) {
@@ -504,7 +504,7 @@ impl Node {
             }
             NodeEvent::Compact(index) => self.raft.step(Input::Compact(index)),
             NodeEvent::Loaded { id, result } => self.raft.step(Input::Loaded { id, result }),
-            NodeEvent::SnapshotMade(meta) => {
+            NodeEvent::SnapshotCreated(meta) => {
                 if let Some(meta) = &meta {
                     self.counts.snapshots_made += 1;
                     tracing::info!(
@@ -513,7 +513,7 @@ impl Node {
                         "created snapshot"
                     );
                 }
-                self.raft.step(Input::SnapshotMade(meta));
+                self.raft.step(Input::SnapshotCreated(meta));
             }
             NodeEvent::Installed(meta) => {
                 self.counts.snapshots_installed += 1;
@@ -544,12 +544,12 @@ impl Node {
                     );
                 }
             }
-            SnapshotRejection::NoRoom(no_room) if is_news => tracing::error!(
+            SnapshotRejection::InsufficientSpace(no_room) if is_news => tracing::error!(
                 index,
                 leader,
                 "cannot receive the leader's snapshot, so this node cannot catch up: {no_room}"
             ),
-            SnapshotRejection::NoRoom(_) => {}
+            SnapshotRejection::InsufficientSpace(_) => {}
         }
         self.raft.step(Input::SnapshotRefused(meta.clone()));
     }
@@ -563,26 +563,26 @@ impl Node {
         self.failure.get_or_insert(reason);
     }
 
-    fn on_request(&mut self, request: Request) {
+    fn on_request(&mut self, request: NodeRequest) {
         match request {
-            Request::Propose(ticket) => {
-                if let Some(ready) = self.pending.start(ticket, self.role.term, self.tick) {
+            NodeRequest::Propose(ticket) => {
+                if let Some(ready) = self.pending.start_first_attempt(ticket, self.role.term, self.tick) {
                     self.proposals.push(proposal_from_attempt(ready));
                 }
             }
-            Request::Read { id, answer } => {
-                self.reads.insert(id, answer);
+            NodeRequest::Read { id, reply } => {
+                self.reads.insert(id, reply);
                 self.readers.push(id);
             }
-            Request::Change { change, answer } => {
-                let id = self.register_control_request(ControlRequest::Change(answer));
+            NodeRequest::Change { change, reply } => {
+                let id = self.register_control_request(ControlRequest::Change(reply));
                 self.raft.step(Input::Change { id, change });
             }
-            Request::Transfer { to, answer } => {
-                let id = self.register_control_request(ControlRequest::Transfer(answer));
+            NodeRequest::Transfer { to, reply } => {
+                let id = self.register_control_request(ControlRequest::Transfer(reply));
                 self.raft.step(Input::Transfer { id, to });
             }
-            Request::Compact => self.applier.submit(ApplierTask::Compact),
+            NodeRequest::Compact => self.applier.submit(ApplierTask::Compact),
         }
     }
 
@@ -657,18 +657,18 @@ impl Node {
             self.loader.submit(load);
         }
         match snapshot {
-            Some(SnapshotWork::Make { .. }) => self.applier.submit(ApplierTask::MakeSnapshot),
+            Some(SnapshotWork::Create { .. }) => self.applier.submit(ApplierTask::CreateSnapshot),
             Some(SnapshotWork::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
             None => {}
         }
         for read in reads {
-            if let Some(answer) = self.reads.remove(&read.id) {
+            if let Some(response) = self.reads.remove(&read.id) {
                 // The send fails if the reader has stopped waiting.
-                let _gone = answer.send(read.result);
+                let _gone = response.send(read.result);
             }
         }
         for outcome in outcomes {
-            self.on_outcome(outcome.id, outcome.result);
+            self.on_proposal_outcome(outcome.id, outcome.result);
         }
         if let Some(role) = role {
             self.on_role_change(role);
@@ -678,17 +678,17 @@ impl Node {
         }
     }
 
-    fn on_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
+    fn on_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
         if id.0 < FIRST_CONTROL_ID {
             match result {
                 Ok(at) => self.pending.on_appended(id, at.term),
-                Err(refusal) => self.pending.on_rejected(id, refusal),
+                Err(rejection) => self.pending.on_rejected(id, rejection),
             }
             return;
         }
         match (self.control.remove(&id), result) {
-            (Some(ControlRequest::Change(answer)), result) => drop(answer.send(result)),
-            (Some(ControlRequest::Transfer(answer)), Err(refusal)) => drop(answer.send(refusal)),
+            (Some(ControlRequest::Change(response)), result) => drop(response.send(result)),
+            (Some(ControlRequest::Transfer(response)), Err(rejection)) => drop(response.send(rejection)),
             (Some(ControlRequest::Transfer(_)), Ok(_)) | (None, _) => {}
         }
     }
@@ -720,7 +720,7 @@ impl Node {
     fn publish_status(&mut self) {
         (self.published_at, self.is_published) = (clock::now(), true);
         // Requests whose callers have stopped waiting are removed here.
-        self.reads.retain(|_, answer| !answer.is_closed());
+        self.reads.retain(|_, response| !response.is_closed());
         self.control.retain(|_, control| !control.is_closed());
         let raft = match &self.failure {
             None => self.raft.status(),
@@ -779,9 +779,9 @@ impl Node {
 #[derive(Default)]
 struct InputBatch {
     events: Vec<NodeEvent>,
-    messages: Vec<Batch>,
+    messages: Vec<MessageBatch>,
     unreachable: Vec<NodeId>,
-    requests: Vec<Request>,
+    requests: Vec<NodeRequest>,
 }
 
 impl InputBatch {
@@ -810,7 +810,7 @@ fn proposal_from_attempt(ready: ReadyAttempt) -> Proposal {
 }
 
 /// Starts the log writer. Its thread sends acknowledgements and votes as soon as the write they depend on is synced.
-fn start_log(
+fn start_log_writer(
     writer: LogWriter,
     transport: Arc<dyn Transport>,
     events: mpsc::Sender<NodeEvent>,
@@ -853,7 +853,7 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
         if handle
             .shared
             .requests
-            .send(Request::Propose(ticket))
+            .send(NodeRequest::Propose(ticket))
             .await
             .is_err()
         {

@@ -26,18 +26,18 @@ pub(crate) const PENDING_BYTES_MAX: usize = 128 << 20;
 /// The operations in flight, by counter.
 #[derive(Debug)]
 pub(crate) struct PendingOperations {
-    inner: Mutex<Inner>,
+    inner: Mutex<PendingState>,
 }
 
 #[derive(Debug)]
-struct Inner {
+struct PendingState {
     /// Counter of the newest operation; 0 before the first.
     next: u64,
     /// Operations in flight, by counter. The first key is the low watermark of the session.
-    operations: BTreeMap<u64, Operation>,
+    operations: BTreeMap<u64, PendingOperation>,
     /// Total payload size of the operations in flight.
     bytes: usize,
-    /// ID of the newest attempt. The IDs follow [`first_id`], so they differ from those of other boots. Otherwise a
+    /// ID of the newest attempt. The IDs follow [`request_id_base`], so they differ from those of other boots. Otherwise a
     /// late rejection of an attempt from an earlier boot could match an open attempt of this one, and its writer would
     /// get "not written" instead of "unknown".
     last_attempt: u64,
@@ -48,18 +48,18 @@ struct Inner {
 }
 
 #[derive(Debug)]
-struct Operation {
+struct PendingOperation {
     waiter: Option<oneshot::Sender<Result<Outcome, ProposeError>>>,
     payload: Bytes,
     essential: bool,
-    attempt: Attempt,
+    attempt: AttemptState,
     /// Attempts that no leader has rejected. While there is one, the command may be in a log.
     open_attempts: Vec<ProposalId>,
 }
 
 /// State of the newest attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Attempt {
+enum AttemptState {
     /// The operation has not been proposed yet, or its latest attempt was rejected.
     None,
     /// Proposed to the raft core at the given term and tick; no response yet.
@@ -92,7 +92,7 @@ const ID_BOOT_NUMBER_BITS: u32 = 19;
 /// Base value for the attempt and reader IDs of this process, so that a late response meant for an earlier process
 /// matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits differs. A new
 /// incarnation counts its boots from 1 again, so the lower bits start at a number derived from the incarnation.
-pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
+pub(crate) fn request_id_base(incarnation: Incarnation, boot: Boot) -> u64 {
     let boot = boot.0 & ((1 << ID_BOOT_NUMBER_BITS) - 1);
     // The upper bits of a product with an odd number depend on all bits of the incarnation. One bit stays free, so
     // that at least half of the numbers are left for counting.
@@ -103,11 +103,11 @@ pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
 impl PendingOperations {
     pub(crate) fn new(identity: &Identity) -> PendingOperations {
         PendingOperations {
-            inner: Mutex::new(Inner {
+            inner: Mutex::new(PendingState {
                 next: 0,
                 operations: BTreeMap::new(),
                 bytes: 0,
-                last_attempt: first_id(identity.incarnation, identity.boot),
+                last_attempt: request_id_base(identity.incarnation, identity.boot),
                 open_attempts: HashMap::new(),
                 closed: None,
             }),
@@ -133,11 +133,11 @@ impl PendingOperations {
         let payload = encode(counter, watermark);
         let (waiter, outcome) = oneshot::channel();
         inner.bytes += payload.len();
-        let operation = Operation {
+        let operation = PendingOperation {
             waiter: Some(waiter),
             payload,
             essential,
-            attempt: Attempt::None,
+            attempt: AttemptState::None,
             open_attempts: Vec::new(),
         };
         inner.operations.insert(counter, operation);
@@ -145,10 +145,10 @@ impl PendingOperations {
     }
 
     /// Begins the first attempt of an operation. Returns `None` if its writer has stopped waiting.
-    pub(crate) fn start(&self, ticket: OperationTicket, term: Term, tick: u64) -> Option<ReadyAttempt> {
+    pub(crate) fn start_first_attempt(&self, ticket: OperationTicket, term: Term, tick: u64) -> Option<ReadyAttempt> {
         let mut inner = self.lock();
         let operation = inner.operations.get(&ticket.0)?;
-        if operation.attempt != Attempt::None {
+        if operation.attempt != AttemptState::None {
             return None;
         }
         inner.begin_attempt(ticket.0, term, tick)
@@ -174,11 +174,11 @@ impl PendingOperations {
         let mut inner = self.lock();
         let counter = inner.open_attempts.get(&id).copied();
         if let Some(operation) = counter.and_then(|counter| inner.operations.get_mut(&counter)) {
-            operation.attempt = Attempt::Appended { term };
+            operation.attempt = AttemptState::Appended { term };
         }
         if seeded::is_enabled(Bug::LostAck)
             && let Some(counter) = counter
-            && let Some(Operation { essential: false, .. }) = inner.operations.get(&counter)
+            && let Some(PendingOperation { essential: false, .. }) = inner.operations.get(&counter)
         {
             inner.finish(counter, Ok(Outcome::ConfigUpdated(Default::default())));
         }
@@ -187,7 +187,7 @@ impl PendingOperations {
     /// Records that a leader rejected an attempt, or that the core did because it knows no leader. After a transient
     /// rejection the operation waits for its next attempt. Any other rejection is reported to the writer, as `Unknown`
     /// if another attempt may be in a log.
-    pub(crate) fn on_rejected(&self, id: ProposalId, refusal: Refusal) {
+    pub(crate) fn on_rejected(&self, id: ProposalId, rejection: Refusal) {
         let mut inner = self.lock();
         let Some(counter) = inner.open_attempts.remove(&id) else {
             return;
@@ -201,8 +201,8 @@ impl PendingOperations {
             // The rejection of an older attempt says nothing about the newest one, which is still open.
             return;
         }
-        operation.attempt = Attempt::None;
-        let error = match refusal {
+        operation.attempt = AttemptState::None;
+        let error = match rejection {
             Refusal::Overloaded => ProposeError::Overloaded,
             Refusal::LowOnSpace => ProposeError::LowOnSpace,
             Refusal::TooLarge => ProposeError::TooLarge,
@@ -243,12 +243,12 @@ impl PendingOperations {
         for counter in counters {
             let operation = inner.operations.get(&counter);
             let definite = operation.is_some_and(|operation| operation.open_attempts.is_empty());
-            let answer = if definite {
+            let response = if definite {
                 reason.clone()
             } else {
                 ProposeError::Unknown
             };
-            inner.finish(counter, Err(answer));
+            inner.finish(counter, Err(response));
         }
     }
 
@@ -258,7 +258,7 @@ impl PendingOperations {
         (inner.operations.len(), inner.bytes)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, PendingState> {
         // A panic while the lock is held has already been reported as a bug. The map is still consistent, because no
         // method can panic halfway through a change.
         self.inner
@@ -267,7 +267,7 @@ impl PendingOperations {
     }
 }
 
-impl Inner {
+impl PendingState {
     fn finish(&mut self, counter: u64, result: Result<Outcome, ProposeError>) {
         if let Some(mut operation) = self.remove(counter)
             && let Some(waiter) = operation.waiter.take()
@@ -277,7 +277,7 @@ impl Inner {
         }
     }
 
-    fn remove(&mut self, counter: u64) -> Option<Operation> {
+    fn remove(&mut self, counter: u64) -> Option<PendingOperation> {
         let operation = self.operations.remove(&counter)?;
         self.bytes -= operation.payload.len();
         for attempt in &operation.open_attempts {
@@ -290,7 +290,7 @@ impl Inner {
         let operation = self.operations.get_mut(&counter)?;
         self.last_attempt += 1;
         let id = ProposalId(self.last_attempt);
-        operation.attempt = Attempt::Sent { term, tick };
+        operation.attempt = AttemptState::Sent { term, tick };
         operation.open_attempts.push(id);
         self.open_attempts.insert(id, counter);
         Some(ReadyAttempt {
@@ -301,12 +301,12 @@ impl Inner {
     }
 }
 
-impl Operation {
+impl PendingOperation {
     fn needs_attempt(&self, term: Term, tick: u64, self_leads: bool) -> bool {
         match self.attempt {
-            Attempt::None => true,
-            Attempt::Appended { term: appended } => appended < term,
-            Attempt::Sent { term: sent, tick: at } => {
+            AttemptState::None => true,
+            AttemptState::Appended { term: appended } => appended < term,
+            AttemptState::Sent { term: sent, tick: at } => {
                 let doublings = u32::try_from(self.open_attempts.len().saturating_sub(1))
                     .unwrap_or(u32::MAX)
                     .min(6);
@@ -344,7 +344,7 @@ mod tests {
     #[test]
     fn rejected_first_attempt_is_definite_failure() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let ready = pending.start(ticket, TERM, 0).unwrap();
+        let ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         pending.on_rejected(ready.id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Overloaded));
         assert_eq!(pending.count_and_bytes(), (0, 0));
@@ -353,7 +353,7 @@ mod tests {
     #[test]
     fn rejection_after_lost_attempt_is_unknown() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let _lost = pending.start(ticket, TERM, 0).unwrap();
+        let _lost = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         let again = pending.retry(TERM.next(), 1, false);
         pending.on_rejected(again[0].id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Unknown));
@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn transient_rejection_waits_for_next_leader() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let first = pending.start(ticket, TERM, 0).unwrap();
+        let first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         pending.on_rejected(first.id, Refusal::NoLeader);
         assert!(outcome.try_recv().is_err());
         assert_eq!(pending.retry(TERM, 1, true).len(), 1);
@@ -372,13 +372,13 @@ mod tests {
     #[test]
     fn rejection_meant_for_previous_process_is_ignored() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let ready = pending.start(ticket, TERM, 0).unwrap();
+        let ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         // The cases: an earlier boot of this incarnation, then two other incarnations, whose boot numbers start from 1
         // again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
             let other = PendingOperations::new(&test_identity(incarnation, boot));
             let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();
-            let old = other.start(old_ticket, TERM, 0).unwrap();
+            let old = other.start_first_attempt(old_ticket, TERM, 0).unwrap();
             assert_ne!(old.id, ready.id);
             assert!(old.id.0 < 1 << 63, "ids of control requests begin there");
             pending.on_rejected(old.id, Refusal::Overloaded);
@@ -397,7 +397,7 @@ mod tests {
     #[test]
     fn forwarded_attempt_is_retried_with_backoff() {
         let (pending, ticket, _outcome) = pending_operation_fixture();
-        let _first = pending.start(ticket, TERM, 0).unwrap();
+        let _first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         assert!(pending.retry(TERM, FORWARD_LOST_TICKS - 1, false).is_empty());
         assert_eq!(pending.retry(TERM, FORWARD_LOST_TICKS, false).len(), 1);
         assert!(pending.retry(TERM, 3 * FORWARD_LOST_TICKS - 1, false).is_empty());
@@ -427,11 +427,11 @@ mod tests {
 
     #[test]
     fn close_reports_known_outcome_to_every_writer() {
-        let (pending, ticket, mut under_way) = pending_operation_fixture();
-        let _ready = pending.start(ticket, TERM, 0).unwrap();
+        let (pending, ticket, mut in_flight) = pending_operation_fixture();
+        let _ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         let (_second, mut waiting) = pending.register(false, |_, _| Bytes::new()).unwrap();
         pending.close(&ProposeError::Stopping);
-        assert_eq!(under_way.try_recv().unwrap(), Err(ProposeError::Unknown));
+        assert_eq!(in_flight.try_recv().unwrap(), Err(ProposeError::Unknown));
         assert_eq!(waiting.try_recv().unwrap(), Err(ProposeError::Stopping));
         assert!(pending.register(false, |_, _| Bytes::new()).is_err());
     }

@@ -24,28 +24,28 @@ const MESSAGE_BASE_BYTES: usize = 128;
 /// Receives the peer messages for the node loop.
 #[derive(Clone, Debug)]
 pub struct Inbox {
-    pub(super) messages: mpsc::Sender<Batch>,
+    pub(super) messages: mpsc::Sender<MessageBatch>,
     pub(super) unreachable: mpsc::Sender<NodeId>,
-    pub(super) load: Arc<InboxLoad>,
+    pub(super) load: Arc<InboxCounters>,
 }
 
 /// Messages that arrived together, and their approximate memory usage.
 #[derive(Debug)]
-pub(super) struct Batch {
+pub(super) struct MessageBatch {
     pub(super) messages: Vec<Message>,
     bytes: usize,
 }
 
 /// Bytes queued in an inbox, and the number of dropped messages.
 #[derive(Debug, Default)]
-pub(super) struct InboxLoad {
+pub(super) struct InboxCounters {
     bytes: AtomicUsize,
     dropped: AtomicU64,
 }
 
-impl InboxLoad {
+impl InboxCounters {
     /// Subtracts the size of a dequeued batch from the queued bytes.
-    pub(super) fn on_dequeued(&self, batch: &Batch) {
+    pub(super) fn on_dequeued(&self, batch: &MessageBatch) {
         self.bytes.fetch_sub(batch.bytes, Relaxed);
     }
 }
@@ -59,7 +59,7 @@ impl Inbox {
         let before = self.load.bytes.fetch_add(bytes, Relaxed);
         // If the queue is empty, a batch of any size is accepted: its memory is already allocated.
         let fits = before == 0 || before.saturating_add(bytes) <= MESSAGES_BYTES_MAX;
-        let delivered = fits && self.messages.try_send(Batch { messages, bytes }).is_ok();
+        let delivered = fits && self.messages.try_send(MessageBatch { messages, bytes }).is_ok();
         if !delivered {
             self.load.bytes.fetch_sub(bytes, Relaxed);
             self.load.dropped.fetch_add(count, Relaxed);
@@ -94,11 +94,11 @@ fn message_memory_bytes(message: &Message) -> usize {
 /// References to the queues, from which their lengths are read on demand.
 #[derive(Debug)]
 pub(crate) struct QueueGauges {
-    pub(super) messages: mpsc::WeakSender<Batch>,
-    pub(super) inbox: Arc<InboxLoad>,
+    pub(super) messages: mpsc::WeakSender<MessageBatch>,
+    pub(super) inbox: Arc<InboxCounters>,
     pub(super) events: mpsc::WeakSender<NodeEvent>,
     pub(super) apply: Option<mpsc::WeakSender<ApplierTask>>,
-    pub(super) load: Option<mpsc::WeakSender<raft::Load>>,
+    pub(super) load: Option<mpsc::WeakSender<raft::LoadRequest>>,
     pub(super) log: Arc<WriterMetrics>,
     /// Number of writes submitted to the log writer.
     pub(super) submitted: Arc<AtomicU64>,
@@ -130,20 +130,20 @@ impl QueueGauges {
     pub(super) fn read(&self) -> QueueLengths {
         let written = self.log.persists.load(Relaxed);
         QueueLengths {
-            messages: length(Some(&self.messages)),
+            messages: weak_queue_length(Some(&self.messages)),
             messages_bytes: self.inbox.bytes.load(Relaxed),
             messages_dropped: self.inbox.dropped.load(Relaxed),
             requests: 0,
-            events: length(Some(&self.events)),
+            events: weak_queue_length(Some(&self.events)),
             log: usize::try_from(self.submitted.load(Relaxed).saturating_sub(written)).unwrap_or(usize::MAX),
-            apply: length(self.apply.as_ref()),
-            load: length(self.load.as_ref()),
+            apply: weak_queue_length(self.apply.as_ref()),
+            load: weak_queue_length(self.load.as_ref()),
         }
     }
 }
 
 /// Length of the queue; zero if its receiver no longer exists.
-fn length<T>(queue: Option<&mpsc::WeakSender<T>>) -> usize {
+fn weak_queue_length<T>(queue: Option<&mpsc::WeakSender<T>>) -> usize {
     let queue = queue.and_then(mpsc::WeakSender::upgrade);
     queue.map_or(0, |queue| queued_count(&queue))
 }
@@ -185,7 +185,7 @@ mod tests {
     async fn inbox_is_bounded_by_bytes_and_dequeue_frees_capacity() {
         let (messages, mut queue) = mpsc::channel(MESSAGES_MAX);
         let (unreachable, _notes) = mpsc::channel(1);
-        let load = Arc::new(InboxLoad::default());
+        let load = Arc::new(InboxCounters::default());
         let inbox = Inbox {
             messages,
             unreachable,

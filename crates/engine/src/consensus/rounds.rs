@@ -32,12 +32,12 @@ const NEXT_WRITE_WAIT_MAX: Duration = Duration::from_millis(8);
 #[derive(Debug, Default)]
 pub(super) struct RoundBatcher {
     /// When the oldest batched write began to wait; `None` if there is none.
-    gathers_since: Option<Instant>,
-    phase: Phase,
+    batching_since: Option<Instant>,
+    phase: BatchingPhase,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-enum Phase {
+enum BatchingPhase {
     /// The leader is waiting neither for a commit nor for more writes.
     #[default]
     Idle,
@@ -50,36 +50,36 @@ enum Phase {
 impl RoundBatcher {
     /// True if the batched writes must be appended now. Must be called in each iteration of the node loop.
     pub(super) fn is_due(&mut self, gathered: usize, is_committing: bool, now: Instant) -> bool {
-        if let Phase::Committing { writes, since } = self.phase
+        if let BatchingPhase::Committing { writes, since } = self.phase
             && !is_committing
         {
             self.phase = match writes {
-                ..LARGE_ROUND_WRITES_MIN => Phase::Idle,
+                ..LARGE_ROUND_WRITES_MIN => BatchingPhase::Idle,
                 // The leader does not wait for the slowest quarter of the writers.
-                _ => Phase::Expecting {
+                _ => BatchingPhase::Expecting {
                     writes: gathered + writes * 3 / 4,
                     until: now + ((now - since) * 2).min(NEXT_WRITE_WAIT_MAX),
                 },
             };
         }
         if gathered == 0 {
-            self.gathers_since = None;
+            self.batching_since = None;
             return false;
         }
-        self.gathers_since.get_or_insert(now);
+        self.batching_since.get_or_insert(now);
         let wants_more = match self.phase {
-            Phase::Expecting { writes, .. } => gathered < writes,
-            Phase::Idle | Phase::Committing { .. } => is_committing,
+            BatchingPhase::Expecting { writes, .. } => gathered < writes,
+            BatchingPhase::Idle | BatchingPhase::Committing { .. } => is_committing,
         };
         if wants_more && gathered < ROUND_WRITES_MAX && self.next_deadline().is_some_and(|end| now < end) {
             return false;
         }
         let earlier = match self.phase {
-            Phase::Committing { writes, .. } => writes,
-            Phase::Idle | Phase::Expecting { .. } => 0,
+            BatchingPhase::Committing { writes, .. } => writes,
+            BatchingPhase::Idle | BatchingPhase::Expecting { .. } => 0,
         };
-        self.gathers_since = None;
-        self.phase = Phase::Committing {
+        self.batching_since = None;
+        self.phase = BatchingPhase::Committing {
             writes: (earlier + gathered).min(2 * ROUND_WRITES_MAX),
             since: now,
         };
@@ -88,10 +88,10 @@ impl RoundBatcher {
 
     /// Deadline for appending the batched writes; `None` if there are none.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let since = self.gathers_since?;
+        let since = self.batching_since?;
         Some(match self.phase {
-            Phase::Expecting { until, .. } => until,
-            Phase::Idle | Phase::Committing { .. } => since + COMMIT_WAIT,
+            BatchingPhase::Expecting { until, .. } => until,
+            BatchingPhase::Idle | BatchingPhase::Committing { .. } => since + COMMIT_WAIT,
         })
     }
 }
@@ -100,14 +100,14 @@ impl RoundBatcher {
 mod tests {
     use super::*;
 
-    fn clock() -> impl Fn(u64) -> Instant {
+    fn test_clock() -> impl Fn(u64) -> Instant {
         let start = crate::clock::now();
         move |ms| start + Duration::from_millis(ms)
     }
 
     #[test]
     fn small_batch_waits_only_for_commit_with_timeout() {
-        let (mut rounds, at) = (RoundBatcher::default(), clock());
+        let (mut rounds, at) = (RoundBatcher::default(), test_clock());
         assert!(rounds.is_due(1, false, at(0)));
         assert!(!rounds.is_due(1, true, at(1)));
         assert!(rounds.is_due(2, false, at(2)), "the first round is committed");
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn writers_of_large_round_share_next_round() {
-        let (mut rounds, at) = (RoundBatcher::default(), clock());
+        let (mut rounds, at) = (RoundBatcher::default(), test_clock());
         assert!(rounds.is_due(12, false, at(0)));
         assert!(!rounds.is_due(10, false, at(2)), "nine of twelve are expected");
         assert!(!rounds.is_due(18, false, at(3)));
@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn missing_writers_delay_others_only_briefly() {
         for (committed, end) in [(1, 3), (100, 108)] {
-            let (mut rounds, at) = (RoundBatcher::default(), clock());
+            let (mut rounds, at) = (RoundBatcher::default(), test_clock());
             assert!(rounds.is_due(20, false, at(0)));
             assert!(!rounds.is_due(0, false, at(committed)));
             assert_eq!(rounds.next_deadline(), None, "an idle leader needs no timer");

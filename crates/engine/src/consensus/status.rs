@@ -67,13 +67,13 @@ impl NodeStatus {
 /// Logs when the node becomes suspect (it may have lost data) or its data conflicts with the leader's, and when either
 /// is resolved.
 pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
-    log_suspicion(before.suspicion, now.suspicion);
-    log_conflict(before.conflict, now.conflict);
+    log_suspect_state_change(before.suspicion, now.suspicion);
+    log_data_conflict_change(before.conflict, now.conflict);
 }
 
 /// Logs a change of the suspect state (possible data loss). A state that exists at startup is not logged here: the code
 /// that opens the data directory has already logged it.
-fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
+fn log_suspect_state_change(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(
             since_boot = since.0,
@@ -88,7 +88,7 @@ fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
     }
 }
 
-fn log_conflict(before: Option<Conflict>, now: Option<Conflict>) {
+fn log_data_conflict_change(before: Option<Conflict>, now: Option<Conflict>) {
     match now {
         Some(conflict) if before != now => tracing::error!(
             index = conflict.index.0,

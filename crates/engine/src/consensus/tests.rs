@@ -40,7 +40,7 @@ struct RunningNode {
     inbox: Inbox,
     stub: Arc<StubTransport>,
     shutdown: Shutdown,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl RunningNode {
@@ -71,7 +71,7 @@ impl RunningNode {
             inbox,
             stub,
             shutdown,
-            _folder: dir,
+            _dir: dir,
         }
     }
 

@@ -12,25 +12,25 @@ pub(super) const TICK: Duration = Duration::from_millis(20);
 
 /// Counts the ticks since the last one that was delivered.
 #[derive(Debug)]
-pub(super) struct Ticks {
+pub(super) struct TickTimer {
     last: Instant,
     /// Number of upcoming ticks that may be deferred.
-    spare: u32,
+    deferrable: u32,
 }
 
-impl Ticks {
-    pub(super) fn new(now: Instant) -> Ticks {
-        Ticks { last: now, spare: 0 }
+impl TickTimer {
+    pub(super) fn new(now: Instant) -> TickTimer {
+        TickTimer { last: now, deferrable: 0 }
     }
 
     /// Deadline by which the loop must deliver ticks, even without other input.
     pub(super) fn next_deadline(&self) -> Instant {
-        self.last + TICK * (self.spare + 1)
+        self.last + TICK * (self.deferrable + 1)
     }
 
     /// Allows the loop to defer this many ticks.
     pub(super) fn defer(&mut self, spare: u32) {
-        self.spare = spare;
+        self.deferrable = spare;
     }
 
     /// Returns the number of ticks to deliver now.
@@ -39,7 +39,7 @@ impl Ticks {
     /// in a burst, and depose a healthy leader before its messages are read.
     pub(super) fn take_due_ticks(&mut self, now: Instant) -> u32 {
         let passed = now.saturating_duration_since(self.last).as_millis() / TICK.as_millis();
-        let expected = self.spare + 1;
+        let expected = self.deferrable + 1;
         let due = u32::try_from(passed).map_or(expected, |passed| passed.min(expected));
         if due > 0 {
             let is_late = now >= self.last + TICK * (due + 1);
@@ -57,7 +57,7 @@ mod tests {
     fn deferred_ticks_are_batched_and_suspension_counts_as_one() {
         let start = crate::clock::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
-        let mut ticks = Ticks::new(start);
+        let mut ticks = TickTimer::new(start);
         assert_eq!(
             (
                 ticks.take_due_ticks(at(19)),

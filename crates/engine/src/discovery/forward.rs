@@ -14,7 +14,7 @@ pub struct InstanceOperation {
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
     /// The kind of operation.
-    pub what: OperationKind,
+    pub kind: OperationKind,
 }
 
 /// Kind of an operation.
@@ -43,7 +43,7 @@ pub enum OperationKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationResult {
     /// Success.
-    Yes,
+    Success,
     /// The heartbeat was accepted.
     Beat {
         /// Time until the client should send its next heartbeat, in milliseconds.
@@ -57,7 +57,7 @@ pub enum OperationResult {
     Full,
     /// The receiving node cannot currently execute the operation, because it is starting or was suspended. Nothing was
     /// changed.
-    NotHere,
+    NotExecuted,
 }
 
 /// An operation that is forwarded to the responsible node.
@@ -66,9 +66,9 @@ pub struct Request {
     /// Identifies the request on its stream.
     pub id: u64,
     /// The sender's logical time when it received the operation.
-    pub asked: Stamp,
+    pub received_stamp: Stamp,
     /// The highest logical timestamp that the sender knows for the instance.
-    pub above: Stamp,
+    pub highest_known_stamp: Stamp,
     /// The operation to execute.
     pub operation: InstanceOperation,
 }
@@ -79,7 +79,7 @@ pub struct Reply {
     /// ID of the request.
     pub id: u64,
     /// Result of the operation.
-    pub done: OperationResult,
+    pub result: OperationResult,
     /// The executing node and its new record of the instance, so that the forwarding node can serve the change
     /// immediately. `None` if nothing has changed.
     pub record: Option<(Origin, Delta)>,

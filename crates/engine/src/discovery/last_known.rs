@@ -54,16 +54,16 @@ pub(super) struct RecordFileWriter {
     /// `None` before the first write and after an error.
     file: Option<FrameFile>,
     /// The run of this node whose changes are in the file.
-    of: Option<Origin>,
+    origin: Option<Origin>,
     /// The latest revision up to which the file contains all changes.
-    known: Revision,
+    saved_revision: Revision,
     /// Size of the file after the last rewrite, in bytes.
-    whole_bytes: u64,
+    rewritten_bytes: u64,
     /// Number of changes in the file that were written by this run.
     changes: usize,
     /// Deadline for rewriting the file, in monotonic milliseconds. The saved changes of the previous run are no longer
     /// needed by then.
-    anew_ms: u64,
+    rewrite_deadline_ms: u64,
     failed: bool,
 }
 
@@ -112,11 +112,11 @@ impl RecordFileWriter {
         let keeper = RecordFileWriter {
             path,
             file,
-            of: None,
-            known: Revision::default(),
-            whole_bytes: 0,
+            origin: None,
+            saved_revision: Revision::default(),
+            rewritten_bytes: 0,
             changes: 0,
-            anew_ms: now_ms + GRACE_PERIOD_MS,
+            rewrite_deadline_ms: now_ms + GRACE_PERIOD_MS,
             failed: false,
         };
         (keeper, found)
@@ -127,11 +127,11 @@ impl RecordFileWriter {
         let kept = match self.write(node) {
             Ok(()) => {
                 self.failed = false;
-                Some(self.known)
+                Some(self.saved_revision)
             }
             Err(error) => {
                 self.file = None;
-                self.anew_ms = node.now_ms() + RETRY_DELAY_MS;
+                self.rewrite_deadline_ms = node.now_ms() + RETRY_DELAY_MS;
                 if !self.failed {
                     self.failed = true;
                     tracing::error!(
@@ -151,25 +151,25 @@ impl RecordFileWriter {
             |registry: &Registry, now_ms| (registry.local_origin(), registry.newest_revision(), now_ms);
         let (me, newest, now_ms) = node.with_registry(read);
         match self.file {
-            Some(_) => self.of != Some(me) || self.known != newest || now_ms >= self.anew_ms,
-            None => !self.failed || now_ms >= self.anew_ms,
+            Some(_) => self.origin != Some(me) || self.saved_revision != newest || now_ms >= self.rewrite_deadline_ms,
+            None => !self.failed || now_ms >= self.rewrite_deadline_ms,
         }
     }
 
     fn write(&mut self, node: &Discovery) -> io::Result<()> {
         let me = node.with_registry(|registry, _| registry.local_origin());
-        let first = self.of.is_none();
-        if self.of.replace(me) != Some(me) {
-            self.known = Revision::default();
+        let first = self.origin.is_none();
+        if self.origin.replace(me) != Some(me) {
+            self.saved_revision = Revision::default();
         }
         let file = self.file.take();
-        let serves = |file: &FrameFile| !self.needs_rewrite(file, node) && node.now_ms() < self.anew_ms;
+        let serves = |file: &FrameFile| !self.needs_rewrite(file, node) && node.now_ms() < self.rewrite_deadline_ms;
         let mut file = match file.filter(|file| first || serves(file)) {
             Some(file) => file,
             None => self.rewrite(node)?,
         };
         loop {
-            let known = self.known;
+            let known = self.saved_revision;
             let Some(batch) =
                 node.with_registry(|registry, _| registry.change_batch(known, CHANGES_PER_FRAME_MAX))
             else {
@@ -181,9 +181,9 @@ impl RecordFileWriter {
             if batch.origin != me || batch.through <= known {
                 break;
             }
-            self.known = batch.through;
+            self.saved_revision = batch.through;
             self.changes += batch.deltas.len();
-            append(&mut file, batch)?;
+            append_batch(&mut file, batch)?;
         }
         self.file = Some(file);
         Ok(())
@@ -191,7 +191,7 @@ impl RecordFileWriter {
 
     /// True if a large part of the file is outdated.
     fn needs_rewrite(&self, file: &FrameFile, node: &Discovery) -> bool {
-        let is_longer = file.size_bytes() > 2 * self.whole_bytes + REWRITE_SLACK_BYTES;
+        let is_longer = file.size_bytes() > 2 * self.rewritten_bytes + REWRITE_SLACK_BYTES;
         is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.own_record_count())
     }
 
@@ -205,12 +205,12 @@ impl RecordFileWriter {
                 .with_registry(|registry, _| registry.initial_sync_batch(known, all, CHANGES_PER_FRAME_MAX));
             known = batch.through;
             self.changes += batch.deltas.len();
-            append(&mut file, batch)?;
+            append_batch(&mut file, batch)?;
         }
         file.replace_original()?;
-        self.known = all;
-        self.whole_bytes = file.size_bytes();
-        self.anew_ms = u64::MAX;
+        self.saved_revision = all;
+        self.rewritten_bytes = file.size_bytes();
+        self.rewrite_deadline_ms = u64::MAX;
         Ok(file)
     }
 }
@@ -222,7 +222,7 @@ pub(super) fn newest_record_stamp(last_known: &SavedRecords) -> u64 {
     written.map(|(stamp, _)| stamp.0).max().unwrap_or_default()
 }
 
-fn append(file: &mut FrameFile, batch: Batch) -> io::Result<()> {
+fn append_batch(file: &mut FrameFile, batch: Batch) -> io::Result<()> {
     file.append(&[wire::encode_message(&Message::Changes(Arc::new(batch)))])
 }
 
@@ -289,7 +289,7 @@ impl Discovery {
                 );
             }
         }
-        shared.taken_back = shared.last_known.is_empty();
-        !shared.taken_back
+        shared.records_restored = shared.last_known.is_empty();
+        !shared.records_restored
     }
 }

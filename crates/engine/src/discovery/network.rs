@@ -66,8 +66,8 @@ impl PendingForwards {
     fn send(
         &self,
         to: u64,
-        asked: Stamp,
-        above: Stamp,
+        received_stamp: Stamp,
+        highest_known_stamp: Stamp,
         operation: &InstanceOperation,
     ) -> Option<PendingForward<'_>> {
         let mut waiting = self.lock();
@@ -79,17 +79,17 @@ impl PendingForwards {
         let id = waiting.newest;
         let request = Request {
             id,
-            asked,
-            above,
+            received_stamp,
+            highest_known_stamp,
             operation: operation.clone(),
         };
         link.send(wire::encode_forward(&Frame::Request(request))).ok()?;
-        let (answer, answered) = oneshot::channel();
-        waiting.requests.insert(id, (link.id(), answer));
+        let (response, reply) = oneshot::channel();
+        waiting.requests.insert(id, (link.id(), response));
         Some(PendingForward {
             forwards: self,
             id,
-            answered,
+            reply,
         })
     }
 
@@ -101,9 +101,9 @@ impl PendingForwards {
                 _ => None,
             }
         };
-        if let Some((_, answer)) = waits {
+        if let Some((_, response)) = waits {
             // The send fails if the caller has stopped waiting.
-            let _given_up = answer.send(reply.done);
+            let _given_up = response.send(reply.result);
         }
     }
 
@@ -117,7 +117,7 @@ impl PendingForwards {
 struct PendingForward<'a> {
     forwards: &'a PendingForwards,
     id: u64,
-    answered: oneshot::Receiver<OperationResult>,
+    reply: oneshot::Receiver<OperationResult>,
 }
 
 impl Drop for PendingForward<'_> {
@@ -136,14 +136,14 @@ impl Discovery {
         if to == self.node_id() {
             return self.execute(operation);
         }
-        let Some(mut under_way) = self.forwards.send(to, asked, above, &operation) else {
+        let Some(mut in_flight) = self.forwards.send(to, asked, above, &operation) else {
             return self.execute(operation);
         };
-        let answer = tokio::time::timeout(FORWARD_TIMEOUT, &mut under_way.answered).await;
+        let response = tokio::time::timeout(FORWARD_TIMEOUT, &mut in_flight.reply).await;
         // A response that arrives later is ignored.
-        drop(under_way);
-        match answer {
-            Ok(Ok(done)) if done != OperationResult::NotHere => done,
+        drop(in_flight);
+        match response {
+            Ok(Ok(done)) if done != OperationResult::NotExecuted => done,
             _ => self.execute(operation),
         }
     }
@@ -298,20 +298,20 @@ mod tests {
     #[test]
     fn abandoned_operation_is_removed() {
         let forwards = PendingForwards::default();
-        let (answer, answered) = oneshot::channel();
-        forwards.lock().requests.insert(7, (LinkId(1), answer));
-        let under_way = PendingForward {
+        let (response, answered) = oneshot::channel();
+        forwards.lock().requests.insert(7, (LinkId(1), response));
+        let in_flight = PendingForward {
             forwards: &forwards,
             id: 7,
-            answered,
+            reply: answered,
         };
         assert_eq!(forwards.in_flight_count(), 1);
-        drop(under_way);
+        drop(in_flight);
         assert_eq!(forwards.in_flight_count(), 0);
         // The response arrives although the request was cancelled.
         let reply = Reply {
             id: 7,
-            done: OperationResult::Yes,
+            result: OperationResult::Success,
             record: None,
         };
         forwards.on_reply(LinkId(1), reply);

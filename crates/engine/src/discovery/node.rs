@@ -16,7 +16,7 @@ use super::last_known::{RecordFileWriter, SavedRecords, newest_record_stamp};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
 use super::response_cache::ResponseCache;
 use super::rows::{RowLoadState, RowLoader};
-use super::watermark::{PreviousRun, RestartInfo, StampWatermark};
+use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
@@ -61,7 +61,7 @@ pub struct DiscoveryParts {
     /// ID of this node.
     pub node: u64,
     /// The data directory. It contains the high-water mark of the logical timestamps.
-    pub folder: PathBuf,
+    pub data_dir: PathBuf,
     /// Receives events.
     pub on_events: RegistryEventCallback,
     /// Reads the replicated state.
@@ -95,9 +95,9 @@ pub struct Discovery {
     pub(super) unsaved: Notify,
     on_events: RegistryEventCallback,
     pub(super) rows: ReadNamingRows,
-    hang_up: OnceLock<DisconnectClients>,
-    reserve: Mutex<StampWatermark>,
-    keeper: Mutex<RecordFileWriter>,
+    disconnect_clients: OnceLock<DisconnectClients>,
+    watermark: Mutex<TimestampWatermark>,
+    record_writer: Mutex<RecordFileWriter>,
     capacity: Arc<Capacity>,
     node: u64,
     /// When timers were last run, in monotonic milliseconds.
@@ -106,14 +106,14 @@ pub struct Discovery {
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
     /// Held while rendering a response that takes milliseconds.
-    pub(super) long_jobs: Mutex<()>,
+    pub(super) slow_render_lock: Mutex<()>,
     /// True once reads can be served. It stays true unless the registry has to restart.
     ready: AtomicBool,
     /// False while an operator has disabled the expiry of instances without heartbeats.
-    expires: AtomicBool,
+    expiry_enabled: AtomicBool,
     /// True if the watermark file records, or is about to record, that clients will register again after a
     /// restart.
-    marked: AtomicBool,
+    in_use_recorded: AtomicBool,
 }
 
 /// The state protected by the registry lock.
@@ -123,12 +123,12 @@ pub(super) struct DiscoveryState {
     /// Replication streams by node.
     pub(super) links: BTreeMap<u64, Link>,
     members: BTreeSet<u64>,
-    pub(super) answers: ResponseCache,
-    pub(super) fed: RowLoadState,
+    pub(super) response_cache: ResponseCache,
+    pub(super) row_load_state: RowLoadState,
     swept_ms: u64,
     pub(super) last_known: SavedRecords,
     /// True once all saved records of the previous run are in the registry.
-    pub(super) taken_back: bool,
+    pub(super) records_restored: bool,
     /// Number of the bucket to sweep next.
     sweeps: usize,
 }
@@ -140,14 +140,14 @@ impl DiscoveryState {
     }
 
     fn readiness(&self, now_ms: u64) -> Readiness {
-        if self.distro.is_loading() || !matches!(self.fed, RowLoadState::Yes) {
+        if self.distro.is_loading() || !matches!(self.row_load_state, RowLoadState::Loaded) {
             return Readiness::Loading;
         }
         if !self.distro.is_waiting_for_clients(now_ms) {
             return Readiness::Ready;
         }
         // In a cluster, this node has restored only its own records.
-        if self.taken_back && self.is_single_node() {
+        if self.records_restored && self.is_single_node() {
             return Readiness::Provisional;
         }
         Readiness::AwaitingClients
@@ -183,11 +183,11 @@ impl DiscoveryState {
         self.swept_ms = now_ms;
         for _ in 0..due.min(SWEEP_BUCKETS_MAX) {
             self.registry.sweep_bucket(now_ms, self.sweeps);
-            self.answers.sweep(self.sweeps);
+            self.response_cache.sweep(self.sweeps);
             self.sweeps = (self.sweeps + 1) % BUCKET_COUNT;
             if self.sweeps == 0 {
                 self.registry.shrink();
-                self.answers.wide.sweep(&self.registry);
+                self.response_cache.oversized.sweep(&self.registry);
             }
         }
     }
@@ -207,13 +207,13 @@ pub struct DiscoveryStats {
     /// Number of records written by this node.
     pub own_records: usize,
     /// Number of records replicated from other nodes.
-    pub copies: usize,
+    pub replicated_records: usize,
     /// Memory used by all instances, in bytes.
     pub registry_bytes: usize,
     /// Remaining memory budget for new instances, in bytes.
-    pub room_bytes: usize,
+    pub remaining_bytes: usize,
     /// Size of cached responses, in bytes.
-    pub answer_bytes: usize,
+    pub response_cache_bytes: usize,
     /// Number of forwarded operations awaiting a response.
     pub forwarded: usize,
     /// Statistics of the replication protocol.
@@ -227,14 +227,14 @@ impl Discovery {
     /// The high-water mark cannot be written, or the replicated state cannot be read.
     pub fn open(parts: DiscoveryParts) -> Result<Arc<Discovery>> {
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
-        let file = WatermarkFile::in_directory(&parts.folder);
-        let opened = StampWatermark::open(file, wall_ms);
+        let file = WatermarkFile::in_directory(&parts.data_dir);
+        let opened = TimestampWatermark::open(file, wall_ms);
         let PreviousRun {
-            reserve,
+            watermark,
             floor,
             records_floor,
-            held,
-            away_ms,
+            expects_clients,
+            downtime_ms,
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
@@ -244,8 +244,8 @@ impl Discovery {
         };
         let members = BTreeSet::new();
         let mut distro = Distro::new(me, [], CLOCK_START_MS);
-        let instances = parts.folder.join("instances");
-        let (keeper, last_known) = RecordFileWriter::open(instances, me, away_ms, CLOCK_START_MS);
+        let instances = parts.data_dir.join("instances");
+        let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
         // New operations must get higher timestamps than those of the previous run, even if the wall clock
         // was set back in the meantime.
         let clocks = Clocks {
@@ -256,9 +256,9 @@ impl Discovery {
             ),
         };
         let mut registry = Registry::new(me, clocks);
-        registry.set_bytes_max(parts.capacity.registry_bytes_max());
+        registry.set_memory_limit(parts.capacity.registry_bytes_max());
         registry.replace_replicated(CLOCK_START_MS, (parts.rows)()?);
-        if held || !last_known.is_empty() {
+        if expects_clients || !last_known.is_empty() {
             distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
         }
         Ok(Arc::new(Discovery {
@@ -267,11 +267,11 @@ impl Discovery {
                 distro,
                 links: BTreeMap::new(),
                 members,
-                answers: ResponseCache::new(Arc::clone(&parts.capacity)),
-                fed: RowLoadState::Yes,
+                response_cache: ResponseCache::new(Arc::clone(&parts.capacity)),
+                row_load_state: RowLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
                 last_known,
-                taken_back: false,
+                records_restored: false,
                 sweeps: 0,
             }),
             started: clock::now(),
@@ -279,18 +279,18 @@ impl Discovery {
             unsaved: Notify::new(),
             on_events: parts.on_events,
             rows: parts.rows,
-            hang_up: OnceLock::new(),
-            reserve: Mutex::new(reserve),
-            keeper: Mutex::new(keeper),
+            disconnect_clients: OnceLock::new(),
+            watermark: Mutex::new(watermark),
+            record_writer: Mutex::new(keeper),
             capacity: parts.capacity,
             node: me.node,
             ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),
             forwards: PendingForwards::default(),
-            long_jobs: Mutex::default(),
+            slow_render_lock: Mutex::default(),
             ready: AtomicBool::new(false),
-            expires: AtomicBool::new(true),
-            marked: AtomicBool::new(held),
+            expiry_enabled: AtomicBool::new(true),
+            in_use_recorded: AtomicBool::new(expects_clients),
         }))
     }
 
@@ -302,7 +302,7 @@ impl Discovery {
     /// Sets the callback that closes client connections when the registry has to restart. Only the first call has an
     /// effect.
     pub fn set_disconnect_clients(&self, hang_up: DisconnectClients) {
-        let _first = self.hang_up.set(hang_up);
+        let _first = self.disconnect_clients.set(hang_up);
     }
 
     /// ID of this node.
@@ -312,7 +312,7 @@ impl Discovery {
 
     /// Monotonic time of the registry, in milliseconds.
     pub fn now_ms(&self) -> u64 {
-        CLOCK_START_MS + millis(clock::now() - self.started)
+        CLOCK_START_MS + duration_to_ms(clock::now() - self.started)
     }
 
     /// Updates the registry and publishes the resulting events.
@@ -344,23 +344,23 @@ impl Discovery {
         mut operation: InstanceOperation,
         above: Stamp,
     ) -> OperationResult {
-        if matches!(operation.what, OperationKind::Beat { .. }) {
+        if matches!(operation.kind, OperationKind::Beat { .. }) {
             operation.endpoint =
                 shared
                     .registry
                     .heartbeat_target(now_ms, &operation.service, &operation.endpoint);
         }
-        if matches!(operation.what, OperationKind::Beat { full: None })
+        if matches!(operation.kind, OperationKind::Beat { full: None })
             && shared.may_be_outdated(now_ms, &operation)
         {
             return OperationResult::UnknownBeat;
         }
-        let done = execute(&mut shared.registry, now_ms, operation, above);
+        let done = execute_on_registry(&mut shared.registry, now_ms, operation, above);
         self.publish_events(shared);
         match done {
             // The instance may not have been loaded yet. "Unknown" would make the client register again, while another
             // node knows the instance.
-            OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotHere,
+            OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotExecuted,
             done => done,
         }
     }
@@ -370,25 +370,25 @@ impl Discovery {
     pub(super) fn execute_forwarded(&self, request: Request) -> Option<Reply> {
         let Request {
             id,
-            asked,
-            above,
+            received_stamp,
+            highest_known_stamp,
             operation,
         } = request;
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        if self.since_last_tick_ms(now_ms) > millis(FORWARD_TIMEOUT) {
+        if self.since_last_tick_ms(now_ms) > duration_to_ms(FORWARD_TIMEOUT) {
             return None;
         }
         let registry = &mut shared.registry;
-        registry.observe_operation_stamp(now_ms, asked);
-        let old = registry.logical_times(now_ms).records.0.saturating_sub(asked.0) >= millis(FORWARD_TIMEOUT);
+        registry.observe_operation_stamp(now_ms, received_stamp);
+        let old = registry.logical_times(now_ms).records.0.saturating_sub(received_stamp.0) >= duration_to_ms(FORWARD_TIMEOUT);
         let places = affected_endpoints(registry, now_ms, &operation);
         let beaten = places
             .iter()
-            .any(|place| registry.highest_stamp(&operation.service, place) > asked);
-        if old || (beaten && !matches!(operation.what, OperationKind::Beat { .. })) {
-            let (done, record) = (OperationResult::NotHere, None);
-            return Some(Reply { id, done, record });
+            .any(|place| registry.highest_stamp(&operation.service, place) > received_stamp);
+        if old || (beaten && !matches!(operation.kind, OperationKind::Beat { .. })) {
+            let (result, record) = (OperationResult::NotExecuted, None);
+            return Some(Reply { id, result, record });
         }
         // The response can carry only one record. The rare operations that change several, such as a move to
         // another cluster, return the new record; the other records arrive by replication.
@@ -398,20 +398,20 @@ impl Discovery {
             place.unwrap_or_else(|| operation.endpoint.clone()),
         );
         // Most heartbeats change nothing, so no record has to be returned.
-        let known = match operation.what {
+        let known = match operation.kind {
             OperationKind::Beat { .. } => Some(registry.newest_revision()),
             OperationKind::Register { .. }
             | OperationKind::Deregister
             | OperationKind::DeregisterAnywhere => None,
         };
-        let done = self.execute_at_time(&mut shared, now_ms, operation, above);
+        let result = self.execute_at_time(&mut shared, now_ms, operation, highest_known_stamp);
         let registry = &shared.registry;
         let is_news = known != Some(registry.newest_revision());
         let record = is_news
             .then(|| registry.heartbeat_record_delta(&service, &endpoint))
             .flatten();
         let record = record.map(|record| (registry.local_origin(), record));
-        Some(Reply { id, done, record })
+        Some(Reply { id, result, record })
     }
 
     /// Applies a record returned by the node that executed an operation. Readers on this node then see the change
@@ -431,7 +431,7 @@ impl Discovery {
     /// `LinkService::was_suspended`.
     pub(super) fn was_suspended_for_link_kind(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
-            LinkKind::Forward => millis(FORWARD_TIMEOUT),
+            LinkKind::Forward => duration_to_ms(FORWARD_TIMEOUT),
             LinkKind::Distro => SUSPENSION_MAX_MS,
         };
         self.since_last_tick_ms(self.now_ms()) > bound_ms
@@ -520,10 +520,10 @@ impl Discovery {
         DiscoveryStats {
             services: registry.service_count(),
             own_records: registry.own_record_count(),
-            copies: registry.origins().map(|(_, _, records)| records).sum(),
-            registry_bytes: registry.bytes(),
-            room_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
-            answer_bytes: shared.answers.bytes(),
+            replicated_records: registry.origins().map(|(_, _, records)| records).sum(),
+            registry_bytes: registry.memory_bytes(),
+            remaining_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
+            response_cache_bytes: shared.response_cache.bytes(),
             forwarded: self.forwards.in_flight_count(),
             distro: shared.distro.stats(registry),
         }
@@ -532,7 +532,7 @@ impl Discovery {
     /// Sets whether instances without heartbeats become unhealthy and are removed on this node. Enabling expiry resets
     /// all deadlines.
     pub fn set_expiry(&self, expires: bool) {
-        let before = self.expires.swap(expires, Ordering::AcqRel);
+        let before = self.expiry_enabled.swap(expires, Ordering::AcqRel);
         if expires && !before {
             self.update(Registry::renew_deadlines);
         }
@@ -574,7 +574,7 @@ impl Discovery {
             && shared.last_known.is_empty()
             && registry.service_count() == 0
             && registry.own_record_count() == 0
-            && !self.marked.load(Ordering::Relaxed)
+            && !self.in_use_recorded.load(Ordering::Relaxed)
     }
 
     /// Runs the timers and sends the messages that are due.
@@ -583,11 +583,11 @@ impl Discovery {
         let now_ms = self.now_ms();
         let late_ms = self.since_last_tick_ms(now_ms);
         let begun_anew =
-            late_ms > millis(FORWARD_TIMEOUT) && self.handle_suspension(&mut shared, now_ms, late_ms);
+            late_ms > duration_to_ms(FORWARD_TIMEOUT) && self.handle_suspension(&mut shared, now_ms, late_ms);
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
-        this.registry.set_bytes_max(self.capacity.registry_bytes_max());
-        if !self.expires.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
+        this.registry.set_memory_limit(self.capacity.registry_bytes_max());
+        if !self.expiry_enabled.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
             // Instances do not expire, but tombstones and data retained for returning clients expire as usual.
             this.registry.renew_deadlines(now_ms);
         }
@@ -608,7 +608,7 @@ impl Discovery {
         }
         self.wake_if_due(this);
         drop(shared);
-        if let Some(hang_up) = self.hang_up.get().filter(|_| begun_anew) {
+        if let Some(hang_up) = self.disconnect_clients.get().filter(|_| begun_anew) {
             hang_up();
         }
     }
@@ -654,12 +654,12 @@ impl Discovery {
                 records: StampClock::new(times.records.0, now_ms),
             },
         );
-        shared.fed = RowLoadState::No;
+        shared.row_load_state = RowLoadState::NotLoaded;
         shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
         shared.links.clear();
-        shared.answers = ResponseCache::new(Arc::clone(&self.capacity));
+        shared.response_cache = ResponseCache::new(Arc::clone(&self.capacity));
         shared.last_known = SavedRecords::new();
-        shared.taken_back = false;
+        shared.records_restored = false;
         shared.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS);
         true
     }
@@ -687,7 +687,7 @@ impl Discovery {
 
     /// Writes the high-water mark. Blocks.
     fn renew_watermark(&self, known: RestartInfo) {
-        self.marked.store(known.in_use, Ordering::Relaxed);
+        self.in_use_recorded.store(known.in_use, Ordering::Relaxed);
         self.lock_watermark().renew(known);
     }
 
@@ -706,13 +706,13 @@ impl Discovery {
         self.unsaved.notify_one();
         for event in &events {
             if let RegistryEvent::Vanished { service, .. } = event {
-                shared.answers.remove_service(service);
+                shared.response_cache.remove_service(service);
             }
         }
         (self.on_events)(events);
         // The first registration is noted on disk, because its client will register again after a restart.
         // Otherwise the next run would immediately report the service as empty.
-        if !self.marked.load(Ordering::Relaxed) {
+        if !self.in_use_recorded.load(Ordering::Relaxed) {
             self.wake();
         }
         self.wake_if_due(shared);
@@ -731,22 +731,22 @@ impl Discovery {
     }
 
     pub(super) fn lock_record_writer(&self) -> MutexGuard<'_, RecordFileWriter> {
-        self.keeper.lock().unwrap_or_else(PoisonError::into_inner)
+        self.record_writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock_watermark(&self) -> MutexGuard<'_, StampWatermark> {
-        self.reserve.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_watermark(&self) -> MutexGuard<'_, TimestampWatermark> {
+        self.watermark.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn millis(duration: Duration) -> u64 {
+fn duration_to_ms(duration: Duration) -> u64 {
     // Cannot overflow for 500 million years.
     duration.as_millis() as u64
 }
 
 /// The instances that an operation applies to.
 fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOperation) -> Vec<Endpoint> {
-    match operation.what {
+    match operation.kind {
         OperationKind::DeregisterAnywhere => {
             registry.find_in_any_cluster(&operation.service, &operation.endpoint, Kind::Ephemeral)
         }
@@ -758,49 +758,49 @@ fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOper
 }
 
 /// Executes an operation on the registry of this node.
-fn execute(
+fn execute_on_registry(
     registry: &mut Registry,
     now_ms: u64,
     operation: InstanceOperation,
-    above: Stamp,
+    highest_known_stamp: Stamp,
 ) -> OperationResult {
     let InstanceOperation {
         service,
         endpoint,
-        what,
+        kind,
     } = operation;
     let full = registry.remaining_capacity(OWN_RECORDS_MIN) == 0;
     let goes = matches!(
-        what,
+        kind,
         OperationKind::Deregister | OperationKind::DeregisterAnywhere
     );
     if full && !goes && registry.instance(&service, &endpoint).is_none() {
         return OperationResult::Full;
     }
-    match what {
+    match kind {
         OperationKind::Register { instance, healthy } => {
             let registration = Registration {
                 instance: Instance::clone(&instance),
                 healthy,
-                above,
+                highest_known_stamp,
             };
-            match registry.register_forwarded(now_ms, &Owner::Beats, &service, &endpoint, registration) {
+            match registry.register_forwarded(now_ms, &Owner::Heartbeats, &service, &endpoint, registration) {
                 Ok(()) => {
                     registry.remove_from_other_clusters(now_ms, &service, &endpoint);
-                    OperationResult::Yes
+                    OperationResult::Success
                 }
                 Err(InstanceKindMismatch { holds, .. }) => OperationResult::WrongKind(holds),
             }
         }
         OperationKind::Deregister => {
             registry.deregister_http(now_ms, &service, &endpoint);
-            OperationResult::Yes
+            OperationResult::Success
         }
         OperationKind::DeregisterAnywhere => {
             for place in registry.find_in_any_cluster(&service, &endpoint, Kind::Ephemeral) {
                 registry.deregister_http(now_ms, &service, &place);
             }
-            OperationResult::Yes
+            OperationResult::Success
         }
         // Persistent instances have no heartbeats. (A light heartbeat gets "not found", as in Nacos.)
         OperationKind::Beat { full: Some(_) }
@@ -814,7 +814,7 @@ fn execute(
         OperationKind::Beat { full } => {
             let full = full.map(|instance| Instance::clone(&instance));
             match registry.heartbeat(now_ms, &service, &endpoint, full) {
-                HeartbeatResult::Taken { interval_ms } => OperationResult::Beat { interval_ms },
+                HeartbeatResult::Accepted { interval_ms } => OperationResult::Beat { interval_ms },
                 HeartbeatResult::Unknown => OperationResult::UnknownBeat,
             }
         }

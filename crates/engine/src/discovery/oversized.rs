@@ -22,14 +22,14 @@ struct OversizedList {
     /// Size of the list, in bytes.
     bytes: usize,
     /// Logical timestamp of the service state that the list reflects.
-    content: Stamp,
+    content_stamp: Stamp,
     /// Number of sweeps since the list was rendered.
     idle: u8,
 }
 
 impl OversizedServices {
     /// Records that a list was rendered. `is_whole` is true if no filter has excluded instances.
-    pub(super) fn record(&mut self, service: &ServiceKey, content: Stamp, bytes: usize, is_whole: bool) {
+    pub(super) fn record(&mut self, service: &ServiceKey, content_stamp: Stamp, bytes: usize, is_whole: bool) {
         if bytes < OVERSIZED_LIST_BYTES {
             if is_whole {
                 self.0.remove(service);
@@ -39,7 +39,7 @@ impl OversizedServices {
                 service.clone(),
                 OversizedList {
                     bytes,
-                    content,
+                    content_stamp,
                     idle: 0,
                 },
             );
@@ -51,12 +51,12 @@ impl OversizedServices {
         self.0.retain(|service, wide| {
             wide.idle = wide.idle.saturating_add(1);
             let content = registry.service_stamps(service).map(|(content, _)| content);
-            wide.idle < IDLE_SWEEPS || content == Some(wide.content)
+            wide.idle < IDLE_SWEEPS || content == Some(wide.content_stamp)
         });
     }
 
     /// Each service with the size of its list in bytes.
-    pub(super) fn all(&self) -> Vec<(ServiceKey, usize)> {
+    pub(super) fn list_sizes(&self) -> Vec<(ServiceKey, usize)> {
         self.0
             .iter()
             .map(|(service, wide)| (service.clone(), wide.bytes))
@@ -76,7 +76,7 @@ mod tests {
         let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
         let register = |registry: &mut Registry, port| {
             let place = Endpoint::new("10.0.0.1", port, "");
-            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
             registry.service_stamps(&service).expect("a service").0
         };
@@ -84,12 +84,12 @@ mod tests {
         wide.record(&service, content, OVERSIZED_LIST_BYTES, true);
         wide.record(&service, content, 100, false);
         (0..300).for_each(|_| wide.sweep(&registry));
-        assert_eq!(wide.all(), [(service.clone(), OVERSIZED_LIST_BYTES)]);
+        assert_eq!(wide.list_sizes(), [(service.clone(), OVERSIZED_LIST_BYTES)]);
         let content = register(&mut registry, 2);
         wide.sweep(&registry);
-        assert_eq!(wide.all(), []);
+        assert_eq!(wide.list_sizes(), []);
         wide.record(&service, content, OVERSIZED_LIST_BYTES, false);
         wide.record(&service, content, OVERSIZED_LIST_BYTES - 1, true);
-        assert_eq!(wide.all(), []);
+        assert_eq!(wide.list_sizes(), []);
     }
 }

@@ -34,7 +34,7 @@ impl DiscoveryState {
         {
             ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
         } else {
-            self.answers.find(&self.registry, now_ms, service, filter, form)
+            self.response_cache.find(&self.registry, now_ms, service, filter, form)
         };
         (state.unwrap_or_default(), found)
     }
@@ -109,7 +109,7 @@ impl Discovery {
     /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only known once a
     /// client of this node has read the list.
     pub fn oversized_services(&self) -> Vec<(ServiceKey, usize)> {
-        self.lock().answers.wide.all()
+        self.lock().response_cache.oversized.list_sizes()
     }
 
     /// Returns the response, rendering it without the lock if necessary. Two concurrent callers may both render it.
@@ -129,8 +129,8 @@ impl Discovery {
     /// Renders a large response, one at a time. Any number of clients that read large services with different filters
     /// thus occupy a single CPU, and the other worker threads remain free.
     fn render_exclusively(&self, job: RenderJob) -> SharedJson {
-        let _turn = self.long_jobs.lock().unwrap_or_else(PoisonError::into_inner);
-        let meanwhile = self.lock().answers.find_concurrently_rendered(&job);
+        let _turn = self.slow_render_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let meanwhile = self.lock().response_cache.find_concurrently_rendered(&job);
         meanwhile.unwrap_or_else(|| {
             let json = job.render_response();
             self.cache_response(job, &json);
@@ -141,9 +141,9 @@ impl Discovery {
     fn cache_response(&self, job: RenderJob, json: &SharedJson) {
         let mut shared = self.lock();
         let DiscoveryState {
-            registry, answers, ..
+            registry, response_cache, ..
         } = &mut *shared;
-        answers.store(registry, job, json);
+        response_cache.store(registry, job, json);
     }
 }
 

@@ -83,9 +83,9 @@ pub(super) struct ResponseCache {
     /// again.
     capacity: Arc<Capacity>,
     /// Number of responses served so far. It acts as a logical clock for the age of cached responses.
-    given: u64,
+    read_sequence: u64,
     /// Services whose responses are close to or above the size limit of some SDKs.
-    pub(super) wide: OversizedServices,
+    pub(super) oversized: OversizedServices,
 }
 
 /// One map per registry bucket, so that no step visits or copies the responses of all services.
@@ -118,23 +118,23 @@ impl CacheBuckets {
 #[derive(Debug)]
 struct ServiceResponses {
     /// Logical timestamp of the cached service state.
-    content: Stamp,
+    content_stamp: Stamp,
     /// Source data for rendering responses with other filters; only cached for a large service.
-    whole: Option<Arc<ServiceSnapshot>>,
+    snapshot: Option<Arc<ServiceSnapshot>>,
     ready: Vec<CachedResponse>,
 }
 
 #[derive(Debug)]
 struct CachedResponse {
     filter: Filter,
-    form: ResponseFormat,
+    format: ResponseFormat,
     /// The timestamp (`lastRefTime`) contained in `json`.
     stamp: Stamp,
     json: SharedJson,
     /// Number of sweeps since the last read.
     idle: u8,
-    /// Value of [`ResponseCache::given`] at the last read.
-    given: u64,
+    /// Value of [`ResponseCache::read_sequence`] at the last read.
+    last_read: u64,
 }
 
 /// Result of a cache lookup.
@@ -151,25 +151,25 @@ pub(super) enum ResponseLookup {
 pub(super) struct RenderJob {
     service: ServiceKey,
     filter: Filter,
-    form: ResponseFormat,
-    content: Stamp,
+    format: ResponseFormat,
+    content_stamp: Stamp,
     stamp: Stamp,
     from: RenderSource,
 }
 
 #[derive(Debug)]
 enum RenderSource {
-    Whole(Arc<ServiceSnapshot>),
+    Snapshot(Arc<ServiceSnapshot>),
     /// A cached response that is identical except for a lower timestamp.
-    Before(SharedJson),
+    PreviousResponse(SharedJson),
 }
 
 impl RenderJob {
     /// True if rendering takes long enough to delay other tasks on this thread.
     pub(super) fn is_slow(&self) -> bool {
         match &self.from {
-            RenderSource::Before(_) => false,
-            RenderSource::Whole(whole) => whole.len() >= SLOW_RENDER_HOSTS,
+            RenderSource::PreviousResponse(_) => false,
+            RenderSource::Snapshot(whole) => whole.len() >= SLOW_RENDER_HOSTS,
         }
     }
 
@@ -177,14 +177,14 @@ impl RenderJob {
     /// share all bytes before that field.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
-            RenderSource::Before(json) => json.with_rest(replace_timestamp(json.rest(), self.stamp)),
-            RenderSource::Whole(whole) => {
+            RenderSource::PreviousResponse(json) => json.with_suffix(replace_timestamp(json.suffix(), self.stamp)),
+            RenderSource::Snapshot(whole) => {
                 let view = View {
                     stamp: self.stamp,
                     ..whole.view(&self.filter)
                 };
-                let json = render(&self.service, &self.filter, self.form, &view);
-                let shared_bytes = match self.form {
+                let json = render(&self.service, &self.filter, self.format, &view);
+                let shared_bytes = match self.format {
                     ResponseFormat::Grpc | ResponseFormat::Grpc3 => {
                         last_ref_time_offset(&json).unwrap_or_default()
                     }
@@ -197,16 +197,16 @@ impl RenderJob {
 }
 
 impl ServiceResponses {
-    fn for_stamp(content: Stamp) -> ServiceResponses {
+    fn for_stamp(content_stamp: Stamp) -> ServiceResponses {
         ServiceResponses {
-            content,
-            whole: None,
+            content_stamp,
+            snapshot: None,
             ready: Vec::new(),
         }
     }
 
     fn bytes(&self) -> usize {
-        let whole = self.whole.as_ref().map_or(0, |whole| whole.bytes());
+        let whole = self.snapshot.as_ref().map_or(0, |whole| whole.memory_bytes());
         whole
             + self
                 .ready
@@ -215,36 +215,36 @@ impl ServiceResponses {
                 .sum::<usize>()
     }
 
-    /// Value of [`ResponseCache::given`] at the last read.
+    /// Value of [`ResponseCache::read_sequence`] at the last read.
     fn last_used(&self) -> u64 {
         self.ready
             .iter()
-            .map(|ready| ready.given)
+            .map(|ready| ready.last_read)
             .max()
             .unwrap_or_default()
     }
 
     fn find_cached(&mut self, filter: &Filter, form: ResponseFormat) -> Option<&mut CachedResponse> {
         let mut all = self.ready.iter_mut();
-        all.find(|ready| ready.form == form && ready.filter == *filter)
+        all.find(|ready| ready.format == form && ready.filter == *filter)
     }
 
     /// Caches a response. It replaces an older one for the same filter and format; if the service has too many, the
     /// least recently used one is evicted.
-    fn insert(&mut self, answer: CachedResponse) {
-        if let Some(ready) = self.find_cached(&answer.filter, answer.form) {
-            if ready.stamp < answer.stamp {
-                *ready = answer;
+    fn insert(&mut self, response: CachedResponse) {
+        if let Some(ready) = self.find_cached(&response.filter, response.format) {
+            if ready.stamp < response.stamp {
+                *ready = response;
             }
             return;
         }
         if self.ready.len() >= RESPONSES_PER_SERVICE_MAX {
             let ages = self.ready.iter().enumerate();
-            if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.given) {
+            if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.last_read) {
                 self.ready.swap_remove(oldest);
             }
         }
-        self.ready.push(answer);
+        self.ready.push(response);
     }
 }
 
@@ -263,9 +263,9 @@ impl ResponseCache {
         now_ms: u64,
         service: &ServiceKey,
         filter: &Filter,
-        form: ResponseFormat,
+        format: ResponseFormat,
     ) -> ResponseLookup {
-        let Some((content, stamp)) = registry.service_stamps(service) else {
+        let Some((content_stamp, stamp)) = registry.service_stamps(service) else {
             // The timestamp is lower than any assigned to a registration in the same millisecond, so that the client
             // accepts the next list.
             let Stamp(now) = registry.logical_times(now_ms).lists;
@@ -273,31 +273,31 @@ impl ResponseCache {
                 stamp: Stamp(now.saturating_sub(1)),
                 ..View::default()
             };
-            return ResponseLookup::Ready(render(service, filter, form, &view).into());
+            return ResponseLookup::Ready(render(service, filter, format, &view).into());
         };
-        self.given += 1;
-        let given = self.given;
+        self.read_sequence += 1;
+        let given = self.read_sequence;
         let shown = self.by_service.get_mut(service);
-        let mut shown = shown.filter(|shown| shown.content == content);
+        let mut shown = shown.filter(|shown| shown.content_stamp == content_stamp);
         let mut before = None;
-        if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, form)) {
-            (ready.idle, ready.given) = (0, given);
+        if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, format)) {
+            (ready.idle, ready.last_read) = (0, given);
             if ready.stamp == stamp {
                 return ResponseLookup::Ready(ready.json.clone());
             }
-            before = Some(RenderSource::Before(ready.json.clone()));
+            before = Some(RenderSource::PreviousResponse(ready.json.clone()));
         }
-        let whole = shown.and_then(|shown| shown.whole.clone());
+        let whole = shown.and_then(|shown| shown.snapshot.clone());
         let from = match (before, whole) {
             (Some(before), _) => before,
-            (None, Some(whole)) => RenderSource::Whole(whole),
-            (None, None) => RenderSource::Whole(self.all_instances(registry, content, service)),
+            (None, Some(whole)) => RenderSource::Snapshot(whole),
+            (None, None) => RenderSource::Snapshot(self.all_instances(registry, content_stamp, service)),
         };
         ResponseLookup::Job(Box::new(RenderJob {
             service: service.clone(),
             filter: filter.clone(),
-            form,
-            content,
+            format,
+            content_stamp,
             stamp,
             from,
         }))
@@ -312,7 +312,7 @@ impl ResponseCache {
     ) -> Arc<ServiceSnapshot> {
         let whole = Arc::new(registry.service_snapshot(service).unwrap_or_default());
         if whole.len() >= LARGE_SERVICE_HOSTS {
-            self.update_entry(service, content, |shown| shown.whole = Some(Arc::clone(&whole)));
+            self.update_entry(service, content, |shown| shown.snapshot = Some(Arc::clone(&whole)));
         }
         whole
     }
@@ -320,8 +320,8 @@ impl ResponseCache {
     /// The result of a job if another reader has rendered it in the meantime.
     pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
-        let shown = shown.filter(|shown| shown.content == job.content)?;
-        let ready = shown.find_cached(&job.filter, job.form)?;
+        let shown = shown.filter(|shown| shown.content_stamp == job.content_stamp)?;
+        let ready = shown.find_cached(&job.filter, job.format)?;
         (ready.stamp >= job.stamp).then(|| ready.json.clone())
     }
 
@@ -330,25 +330,25 @@ impl ResponseCache {
         let RenderJob {
             service,
             filter,
-            form,
-            content,
+            format,
+            content_stamp,
             stamp,
             ..
         } = job;
-        self.wide
-            .record(&service, content, json.size_bytes(), filter == Filter::default());
-        if registry.service_stamps(&service).map(|(content, _)| content) != Some(content) {
+        self.oversized
+            .record(&service, content_stamp, json.size_bytes(), filter == Filter::default());
+        if registry.service_stamps(&service).map(|(content_stamp, _)| content_stamp) != Some(content_stamp) {
             return;
         }
-        let answer = CachedResponse {
+        let response = CachedResponse {
             filter,
-            form,
+            format,
             stamp,
             json: json.clone(),
             idle: 0,
-            given: self.given,
+            last_read: self.read_sequence,
         };
-        self.update_entry(&service, content, |shown| shown.insert(answer));
+        self.update_entry(&service, content_stamp, |shown| shown.insert(response));
     }
 
     /// Updates the cache entry of a service. Data that reflects an earlier state is dropped first.
@@ -364,7 +364,7 @@ impl ResponseCache {
         let shown = self.by_service.bucket_for_service(service).entry(service.clone());
         let shown = shown.or_insert_with(|| ServiceResponses::for_stamp(content));
         self.bytes -= shown.bytes();
-        if shown.content != content {
+        if shown.content_stamp != content {
             *shown = ServiceResponses::for_stamp(content);
         }
         change(shown);
@@ -551,7 +551,7 @@ mod tests {
     use domain::model::NamespaceId;
     use domain::naming::{Instance, Origin, Owner, StampClock};
 
-    fn service() -> ServiceKey {
+    fn service_key() -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", "s")
     }
 
@@ -562,7 +562,7 @@ mod tests {
         }
     }
 
-    fn registry(hosts: u16) -> Registry {
+    fn test_registry(hosts: u16) -> Registry {
         let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
         (1..=hosts).for_each(|port| register(&mut registry, port));
         registry
@@ -570,20 +570,20 @@ mod tests {
 
     fn register(registry: &mut Registry, port: u16) {
         let place = Endpoint::new("10.0.0.1", port, "");
-        let done = registry.register(0, &Owner::Beats, &service(), &place, Instance::default(), true);
+        let done = registry.register(0, &Owner::Heartbeats, &service_key(), &place, Instance::default(), true);
         assert_eq!(done, Ok(()));
     }
 
     /// The render job for a query; `None` if the response is cached.
     fn render_job(
-        answers: &mut ResponseCache,
+        responses: &mut ResponseCache,
         registry: &Registry,
         clusters: &str,
     ) -> Option<Box<RenderJob>> {
-        match answers.find(
+        match responses.find(
             registry,
             0,
-            &service(),
+            &service_key(),
             &cluster_filter(clusters),
             ResponseFormat::Http,
         ) {
@@ -592,90 +592,90 @@ mod tests {
         }
     }
 
-    fn is_cached(answers: &mut ResponseCache, registry: &Registry, clusters: &str) -> bool {
-        let Some(job) = render_job(answers, registry, clusters) else {
+    fn is_cached(responses: &mut ResponseCache, registry: &Registry, clusters: &str) -> bool {
+        let Some(job) = render_job(responses, registry, clusters) else {
             return true;
         };
         let bytes = job.render_response();
-        answers.store(registry, *job, &bytes);
+        responses.store(registry, *job, &bytes);
         false
     }
 
     #[test]
     fn stale_response_is_not_cached() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(2));
-        let old = render_job(&mut answers, &registry, "").expect("nothing is ready");
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(2));
+        let old = render_job(&mut responses, &registry, "").expect("nothing is ready");
         let bytes = old.render_response();
         register(&mut registry, 3);
-        answers.store(&registry, *old, &bytes);
-        assert_eq!(answers.bytes(), 0);
-        assert!(!is_cached(&mut answers, &registry, ""));
-        assert!(is_cached(&mut answers, &registry, ""));
+        responses.store(&registry, *old, &bytes);
+        assert_eq!(responses.bytes(), 0);
+        assert!(!is_cached(&mut responses, &registry, ""));
+        assert!(is_cached(&mut responses, &registry, ""));
         register(&mut registry, 4);
-        assert!(!is_cached(&mut answers, &registry, ""));
+        assert!(!is_cached(&mut responses, &registry, ""));
     }
 
     #[test]
     fn lower_timestamp_does_not_replace_cached_response() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(1));
-        assert!(!is_cached(&mut answers, &registry, ""));
-        registry.raise_stamp(0, &service());
-        let lower = render_job(&mut answers, &registry, "").expect("another stamp");
-        assert!(matches!(lower.from, RenderSource::Before(_)));
-        registry.raise_stamp(0, &service());
-        assert!(!is_cached(&mut answers, &registry, ""));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
+        assert!(!is_cached(&mut responses, &registry, ""));
+        registry.raise_stamp(0, &service_key());
+        let lower = render_job(&mut responses, &registry, "").expect("another stamp");
+        assert!(matches!(lower.from, RenderSource::PreviousResponse(_)));
+        registry.raise_stamp(0, &service_key());
+        assert!(!is_cached(&mut responses, &registry, ""));
         let bytes = lower.render_response();
-        answers.store(&registry, *lower, &bytes);
-        assert!(is_cached(&mut answers, &registry, ""), "with the highest stamp");
+        responses.store(&registry, *lower, &bytes);
+        assert!(is_cached(&mut responses, &registry, ""), "with the highest stamp");
     }
 
     #[test]
     fn concurrently_rendered_response_is_reused() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(1));
-        let waits = render_job(&mut answers, &registry, "").expect("nothing is ready");
-        assert!(answers.find_concurrently_rendered(&waits).is_none());
-        assert!(!is_cached(&mut answers, &registry, ""));
-        let made = answers
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
+        let waits = render_job(&mut responses, &registry, "").expect("nothing is ready");
+        assert!(responses.find_concurrently_rendered(&waits).is_none());
+        assert!(!is_cached(&mut responses, &registry, ""));
+        let created = responses
             .find_concurrently_rendered(&waits)
             .map(SharedJson::into_bytes);
-        assert_eq!(made, Some(waits.render_response().into_bytes()));
-        registry.raise_stamp(0, &service());
-        let newer = render_job(&mut answers, &registry, "").expect("another stamp");
-        assert!(answers.find_concurrently_rendered(&newer).is_none());
+        assert_eq!(created, Some(waits.render_response().into_bytes()));
+        registry.raise_stamp(0, &service_key());
+        let newer = render_job(&mut responses, &registry, "").expect("another stamp");
+        assert!(responses.find_concurrently_rendered(&newer).is_none());
     }
 
     #[test]
     fn large_list_with_new_timestamp_shares_instance_bytes() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(200));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(200));
         let mut answer = |registry: &Registry| {
             let ResponseLookup::Job(job) =
-                answers.find(registry, 0, &service(), &cluster_filter(""), ResponseFormat::Grpc)
+                responses.find(registry, 0, &service_key(), &cluster_filter(""), ResponseFormat::Grpc)
             else {
                 panic!("nothing is ready with this stamp");
             };
             let json = job.render_response();
-            answers.store(registry, *job, &json);
+            responses.store(registry, *job, &json);
             let shared_at = json.shared_prefix().expect("a large list").as_ptr();
             let read: serde_json::Value = serde_json::from_slice(&json.into_bytes()).expect("JSON");
             assert_eq!(read["hosts"].as_array().map(Vec::len), Some(200));
             (shared_at, read["lastRefTime"].as_u64())
         };
         let first = answer(&registry);
-        registry.raise_stamp(0, &service());
+        registry.raise_stamp(0, &service_key());
         let second = answer(&registry);
         assert!(first.0 == second.0 && first.1 < second.1);
     }
 
     #[test]
     fn rare_filters_do_not_evict_popular_response() {
-        let (mut answers, registry) = (ResponseCache::default(), registry(1));
-        assert!(!is_cached(&mut answers, &registry, ""));
+        let (mut responses, registry) = (ResponseCache::default(), test_registry(1));
+        assert!(!is_cached(&mut responses, &registry, ""));
         for odd in 0..10 * RESPONSES_PER_SERVICE_MAX {
-            assert!(!is_cached(&mut answers, &registry, &format!("odd-{odd}")));
-            assert!(is_cached(&mut answers, &registry, ""));
+            assert!(!is_cached(&mut responses, &registry, &format!("odd-{odd}")));
+            assert!(is_cached(&mut responses, &registry, ""));
         }
         assert!(
-            answers.by_service.bucket_for_service(&service())[&service()]
+            responses.by_service.bucket_for_service(&service_key())[&service_key()]
                 .ready
                 .len()
                 <= RESPONSES_PER_SERVICE_MAX
@@ -684,73 +684,73 @@ mod tests {
 
     #[test]
     fn least_recently_read_responses_are_evicted_first() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(0));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(0));
         let services = ["a", "b", "c", "d"].map(|name| ServiceKey::new(&NamespaceId::default(), "g", name));
         let place = Endpoint::new("10.0.0.1", 1, "");
         for service in &services {
-            let done = registry.register(0, &Owner::Beats, service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
         for service in services.iter().chain(&services[..1]) {
             if let ResponseLookup::Job(job) =
-                answers.find(&registry, 0, service, &cluster_filter(""), ResponseFormat::Http)
+                responses.find(&registry, 0, service, &cluster_filter(""), ResponseFormat::Http)
             {
                 let bytes = job.render_response();
-                answers.store(&registry, *job, &bytes);
+                responses.store(&registry, *job, &bytes);
             }
         }
-        let half = answers.bytes() / 2;
-        answers.evict_oldest();
-        answers.evict_oldest();
-        let kept = services.map(|service| answers.by_service.get_mut(&service).is_some());
-        assert_eq!((kept, answers.bytes()), ([true, false, false, true], half));
+        let half = responses.bytes() / 2;
+        responses.evict_oldest();
+        responses.evict_oldest();
+        let kept = services.map(|service| responses.by_service.get_mut(&service).is_some());
+        assert_eq!((kept, responses.bytes()), ([true, false, false, true], half));
     }
 
     #[test]
     fn eviction_scans_only_part_of_large_cache() {
-        let (mut answers, count) = (ResponseCache::default(), 4 * EVICTION_SCAN_SERVICES);
+        let (mut responses, count) = (ResponseCache::default(), 4 * EVICTION_SCAN_SERVICES);
         for given in 0..count {
             let service = ServiceKey::new(&NamespaceId::default(), "g", &format!("s{given}"));
-            let answer = CachedResponse {
+            let response = CachedResponse {
                 filter: Filter::default(),
-                form: ResponseFormat::Http,
+                format: ResponseFormat::Http,
                 stamp: Stamp::default(),
                 json: Bytes::from_static(b"{}").into(),
                 idle: 0,
-                given: given as u64,
+                last_read: given as u64,
             };
-            answers.update_entry(&service, Stamp::default(), |shown| shown.insert(answer));
+            responses.update_entry(&service, Stamp::default(), |shown| shown.insert(response));
         }
-        let each = answers.bytes() / count;
-        answers.evict_oldest();
-        let dropped = count - answers.bytes() / each;
+        let each = responses.bytes() / count;
+        responses.evict_oldest();
+        let dropped = count - responses.bytes() / each;
         assert!(
             (EVICTION_SCAN_SERVICES / 4..EVICTION_SCAN_SERVICES / 3).contains(&dropped),
             "{dropped}"
         );
-        while answers.bytes() > 0 {
-            answers.evict_oldest();
+        while responses.bytes() > 0 {
+            responses.evict_oldest();
         }
-        assert!(answers.by_service.0.iter().all(HashMap::is_empty));
+        assert!(responses.by_service.0.iter().all(HashMap::is_empty));
     }
 
     #[test]
     fn filters_of_large_service_share_one_registry_read() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(LARGE_SERVICE_HOSTS as u16));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(LARGE_SERVICE_HOSTS as u16));
         let looked = |job: Option<Box<RenderJob>>| match job.map(|job| job.from) {
-            Some(RenderSource::Whole(whole)) => whole,
+            Some(RenderSource::Snapshot(whole)) => whole,
             other => panic!("{other:?}"),
         };
-        let first = looked(render_job(&mut answers, &registry, "a"));
+        let first = looked(render_job(&mut responses, &registry, "a"));
         assert!(Arc::ptr_eq(
             &first,
-            &looked(render_job(&mut answers, &registry, "b"))
+            &looked(render_job(&mut responses, &registry, "b"))
         ));
-        assert!(answers.bytes() > 0);
+        assert!(responses.bytes() > 0);
         register(&mut registry, 9_999);
-        let changed = looked(render_job(&mut answers, &registry, "b"));
+        let changed = looked(render_job(&mut responses, &registry, "b"));
         assert_eq!(changed.len(), LARGE_SERVICE_HOSTS + 1);
-        answers.sweep(bucket_index(&service()));
-        assert_eq!(answers.bytes(), 0, "nobody asked for what was made of it");
+        responses.sweep(bucket_index(&service_key()));
+        assert_eq!(responses.bytes(), 0, "nobody asked for what was made of it");
     }
 }

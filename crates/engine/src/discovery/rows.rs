@@ -25,9 +25,9 @@ const CHANGES_DURING_READ_MAX: usize = 10_000;
 #[derive(Debug)]
 pub(super) enum RowLoadState {
     /// The replicated state is loaded.
-    Yes,
+    Loaded,
     /// The entire replicated state has to be read.
-    No,
+    NotLoaded,
     /// A read is in progress. Contains the changes that have arrived since it began.
     Reading(Vec<ReplicatedNamingValue>),
 }
@@ -39,7 +39,7 @@ impl RowLoadState {
             return;
         };
         if missed.len() + changes.len() > CHANGES_DURING_READ_MAX {
-            *self = RowLoadState::No;
+            *self = RowLoadState::NotLoaded;
         } else {
             missed.extend_from_slice(changes);
         }
@@ -49,7 +49,7 @@ impl RowLoadState {
 /// Tracks the background read of naming data from the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct RowLoader {
-    under_way: Option<JoinHandle<()>>,
+    in_progress: Option<JoinHandle<()>>,
     /// Earliest time of the next read.
     next: Option<Instant>,
 }
@@ -62,7 +62,7 @@ impl Discovery {
         for change in changes {
             shared.registry.apply_replicated(now_ms, change);
         }
-        shared.fed.record(changes);
+        shared.row_load_state.record(changes);
         self.publish_events(&mut shared);
     }
 
@@ -77,29 +77,29 @@ impl Discovery {
         let now_ms = self.now_ms();
         // On an error, a read that is already in progress is discarded too: it may have begun before the state was
         // replaced.
-        let rows = rows.inspect_err(|_| shared.fed = RowLoadState::No)?;
+        let rows = rows.inspect_err(|_| shared.row_load_state = RowLoadState::NotLoaded)?;
         shared.registry.replace_replicated(now_ms, rows);
-        shared.fed = RowLoadState::Yes;
+        shared.row_load_state = RowLoadState::Loaded;
         self.publish_events(&mut shared);
         Ok(())
     }
 
     /// Starts a read if one is needed and none is in progress. Called regularly.
     pub(super) fn read_rows(self: &Arc<Self>, reads: &mut RowLoader) {
-        let busy = reads.under_way.as_ref().is_some_and(|read| !read.is_finished());
+        let busy = reads.in_progress.as_ref().is_some_and(|read| !read.is_finished());
         if busy || reads.next.is_some_and(|next| clock::now() < next) {
             return;
         }
         {
             let mut shared = self.lock();
-            if matches!(shared.fed, RowLoadState::Yes) {
+            if matches!(shared.row_load_state, RowLoadState::Loaded) {
                 return;
             }
-            shared.fed = RowLoadState::Reading(Vec::new());
+            shared.row_load_state = RowLoadState::Reading(Vec::new());
         }
         reads.next = Some(clock::now() + RETRY_DELAY);
         let this = Arc::clone(self);
-        reads.under_way = Some(tokio::task::spawn_blocking(move || this.read_rows_now()));
+        reads.in_progress = Some(tokio::task::spawn_blocking(move || this.read_rows_now()));
     }
 
     fn read_rows_now(&self) {
@@ -107,7 +107,7 @@ impl Discovery {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         // If the state is no longer `Reading`, newer data has been applied.
-        let RowLoadState::Reading(missed) = &mut shared.fed else {
+        let RowLoadState::Reading(missed) = &mut shared.row_load_state else {
             return;
         };
         let missed = std::mem::take(missed);
@@ -117,11 +117,11 @@ impl Discovery {
                 for change in &missed {
                     shared.registry.apply_replicated(now_ms, change);
                 }
-                shared.fed = RowLoadState::Yes;
+                shared.row_load_state = RowLoadState::Loaded;
                 self.publish_events(&mut shared);
             }
             Err(error) => {
-                shared.fed = RowLoadState::No;
+                shared.row_load_state = RowLoadState::NotLoaded;
                 tracing::error!(
                     %error,
                     "failed to read persistent instances, so service queries are rejected; will retry"

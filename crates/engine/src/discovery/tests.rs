@@ -10,28 +10,28 @@ use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use storage::{Watermark, WatermarkFile};
 
-use domain::naming::{Body, Filter, Instance, RegistryEvent, ReplicatedNamingValue, StoredInstance};
+use domain::naming::{RecordBody, Filter, Instance, RegistryEvent, ReplicatedNamingValue, StoredInstance};
 
-fn service() -> ServiceKey {
+fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
 }
 
-fn operation(what: OperationKind) -> InstanceOperation {
+fn instance_operation(kind: OperationKind) -> InstanceOperation {
     InstanceOperation {
-        service: service(),
+        service: service_key(),
         endpoint: Endpoint::new("10.0.0.1", 80, ""),
-        what,
+        kind,
     }
 }
 
-fn register() -> InstanceOperation {
-    operation(OperationKind::Register {
+fn register_operation() -> InstanceOperation {
+    instance_operation(OperationKind::Register {
         instance: Arc::new(Instance::default()),
         healthy: true,
     })
 }
 
-fn open(dir: &std::path::Path) -> Arc<Discovery> {
+fn open_discovery(dir: &std::path::Path) -> Arc<Discovery> {
     open_with_rows(dir, Box::new(|| Ok(Vec::new())))
 }
 
@@ -39,7 +39,7 @@ fn open_with_rows(dir: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery>
     let parts = DiscoveryParts {
         capacity: Arc::default(),
         node: 1,
-        folder: dir.to_owned(),
+        data_dir: dir.to_owned(),
         on_events: Box::new(|_| {}),
         rows,
     };
@@ -48,34 +48,34 @@ fn open_with_rows(dir: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery>
     discovery
 }
 
-fn response_timestamp(answer: &[u8]) -> u64 {
-    let answer: serde_json::Value = serde_json::from_slice(answer).expect("JSON");
-    answer["lastRefTime"].as_u64().expect("a number")
+fn response_timestamp(response: &[u8]) -> u64 {
+    let response: serde_json::Value = serde_json::from_slice(response).expect("JSON");
+    response["lastRefTime"].as_u64().expect("a number")
 }
 
 #[tokio::test(start_paused = true)]
 async fn instance_expires_without_heartbeats() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     node.run_tick();
     let running = tokio::spawn(Arc::clone(&node).run());
     let hosts = || {
-        let answer = node.query(&service(), &Filter::default(), ResponseFormat::Http);
-        let answer: serde_json::Value = serde_json::from_slice(&answer).expect("JSON");
-        let hosts = answer["hosts"].as_array().expect("an array").clone();
+        let response = node.query(&service_key(), &Filter::default(), ResponseFormat::Http);
+        let response: serde_json::Value = serde_json::from_slice(&response).expect("JSON");
+        let hosts = response["hosts"].as_array().expect("an array").clone();
         hosts
             .iter()
             .map(|host| host["healthy"] == true)
             .collect::<Vec<_>>()
     };
     assert_eq!(
-        node.execute(operation(OperationKind::Beat { full: None })),
+        node.execute(instance_operation(OperationKind::Beat { full: None })),
         OperationResult::UnknownBeat
     );
-    assert_eq!(node.execute(register()), OperationResult::Yes);
+    assert_eq!(node.execute(register_operation()), OperationResult::Success);
     for _ in 0..10 {
         tokio::time::sleep(Duration::from_secs(5)).await;
-        let done = node.execute(operation(OperationKind::Beat { full: None }));
+        let done = node.execute(instance_operation(OperationKind::Beat { full: None }));
         assert_eq!(done, OperationResult::Beat { interval_ms: 5_000 });
         assert_eq!(hosts(), [true]);
     }
@@ -89,14 +89,14 @@ async fn instance_expires_without_heartbeats() {
 #[tokio::test(start_paused = true)]
 async fn nothing_expires_while_expiry_is_disabled() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
-        let seen = node.with_registry(|registry, _| registry.instance(&service(), &endpoint));
+        let seen = node.with_registry(|registry, _| registry.instance(&service_key(), &endpoint));
         seen.map(|seen| seen.healthy)
     };
-    assert_eq!(node.execute(register()), OperationResult::Yes);
+    assert_eq!(node.execute(register_operation()), OperationResult::Success);
     node.set_expiry(false);
     tokio::time::sleep(Duration::from_secs(300)).await;
     assert_eq!(healthy(), Some(true));
@@ -113,35 +113,35 @@ async fn nothing_expires_while_expiry_is_disabled() {
 #[tokio::test(start_paused = true)]
 async fn responses_are_cached_until_service_changes() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
-    node.execute(register());
+    let node = open_discovery(dir.path());
+    node.execute(register_operation());
     let filter = Filter::default();
-    let first = node.query(&service(), &filter, ResponseFormat::Http);
-    let again = node.query(&service(), &filter, ResponseFormat::Http);
+    let first = node.query(&service_key(), &filter, ResponseFormat::Http);
+    let again = node.query(&service_key(), &filter, ResponseFormat::Http);
     assert_eq!(first.as_ptr(), again.as_ptr(), "the same bytes");
-    let grpc = node.query(&service(), &filter, ResponseFormat::Grpc);
-    let name = |answer: &[u8]| serde_json::from_slice::<serde_json::Value>(answer).unwrap()["name"].clone();
+    let grpc = node.query(&service_key(), &filter, ResponseFormat::Grpc);
+    let name = |response: &[u8]| serde_json::from_slice::<serde_json::Value>(response).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
     // A new subscriber gets the same response with a higher timestamp.
     let raised = node
-        .initial_response(&service(), &filter, ResponseFormat::Http)
+        .initial_response(&service_key(), &filter, ResponseFormat::Http)
         .1
         .into_bytes();
     assert!(response_timestamp(&raised) > response_timestamp(&first));
-    let strip = |answer: &[u8]| {
-        let text = String::from_utf8(answer.to_vec()).unwrap();
-        text.replace(&response_timestamp(answer).to_string(), "")
+    let strip = |response: &[u8]| {
+        let text = String::from_utf8(response.to_vec()).unwrap();
+        text.replace(&response_timestamp(response).to_string(), "")
     };
     assert_eq!(strip(&raised), strip(&first));
-    node.execute(operation(OperationKind::Deregister));
-    let gone = node.query(&service(), &filter, ResponseFormat::Http);
+    node.execute(instance_operation(OperationKind::Deregister));
+    let gone = node.query(&service_key(), &filter, ResponseFormat::Http);
     assert!(response_timestamp(&gone) > response_timestamp(&raised));
 }
 
 #[tokio::test(start_paused = true)]
 async fn unused_responses_are_evicted() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let asked = |name: &str| {
         let service = ServiceKey::new(&NamespaceId::default(), "g", name);
@@ -158,30 +158,30 @@ async fn unused_responses_are_evicted() {
     }
     let (one, other) = (asked("s").len(), asked("t").len());
     for _ in 0..10 {
-        assert!(node.stats().answer_bytes >= one);
+        assert!(node.stats().response_cache_bytes >= one);
         tokio::time::sleep(Duration::from_secs(10)).await;
         asked("s");
     }
-    assert_eq!(node.stats().answer_bytes, one, "without {other}");
+    assert_eq!(node.stats().response_cache_bytes, one, "without {other}");
     running.abort();
 }
 
 #[test]
 fn client_supplied_strings_do_not_affect_timestamp() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let metadata = [("lastRefTime", "1"), ("x\"lastRefTime\":", "2")];
     let instance = Instance {
         metadata: metadata.into_iter().collect(),
         ..Instance::default()
     };
-    node.execute(operation(OperationKind::Register {
+    node.execute(instance_operation(OperationKind::Register {
         instance: Arc::new(instance),
         healthy: true,
     }));
-    let first = node.query(&service(), &Filter::default(), ResponseFormat::Http);
+    let first = node.query(&service_key(), &Filter::default(), ResponseFormat::Http);
     let raised = node
-        .initial_response(&service(), &Filter::default(), ResponseFormat::Http)
+        .initial_response(&service_key(), &Filter::default(), ResponseFormat::Http)
         .1
         .into_bytes();
     let parsed: serde_json::Value = serde_json::from_slice(&raised).unwrap();
@@ -192,12 +192,12 @@ fn client_supplied_strings_do_not_affect_timestamp() {
 #[tokio::test(start_paused = true)]
 async fn restarted_node_waits_for_clients() {
     let dir = tempfile::tempdir().unwrap();
-    let first = open(dir.path());
+    let first = open_discovery(dir.path());
     first.run_tick();
     assert_eq!(first.readiness(), Readiness::Ready, "nobody was ever here");
     let running = tokio::spawn(Arc::clone(&first).run());
-    first.execute(register());
-    let before = response_timestamp(&first.query(&service(), &Filter::default(), ResponseFormat::Http));
+    first.execute(register_operation());
+    let before = response_timestamp(&first.query(&service_key(), &Filter::default(), ResponseFormat::Http));
     // The watermark file is written by another thread.
     while storage::WatermarkFile::in_directory(dir.path())
         .load()
@@ -207,11 +207,11 @@ async fn restarted_node_waits_for_clients() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     running.abort();
-    let second = open(dir.path());
+    let second = open_discovery(dir.path());
     second.run_tick();
     assert_eq!(second.readiness(), Readiness::AwaitingClients);
-    second.execute(register());
-    let after = response_timestamp(&second.query(&service(), &Filter::default(), ResponseFormat::Http));
+    second.execute(register_operation());
+    let after = response_timestamp(&second.query(&service_key(), &Filter::default(), ResponseFormat::Http));
     assert!(after > before, "{after} {before}");
     tokio::time::sleep(Duration::from_secs(15)).await;
     assert_eq!(second.readiness(), Readiness::Ready);
@@ -225,59 +225,59 @@ fn events_are_published_immediately() {
     let node = Discovery::open(DiscoveryParts {
         capacity: Arc::default(),
         node: 1,
-        folder: dir.path().to_owned(),
+        data_dir: dir.path().to_owned(),
         on_events: Box::new(move |events| notes.lock().unwrap().extend(events)),
         rows: Box::new(|| Ok(Vec::new())),
     })
     .expect("a folder");
-    node.execute(register());
+    node.execute(register_operation());
     let reported = reported.lock().unwrap();
-    assert_eq!(reported[0], RegistryEvent::Appeared(service()));
-    assert!(matches!(&reported[1], RegistryEvent::Changed { service: named, .. } if *named == service()));
+    assert_eq!(reported[0], RegistryEvent::Appeared(service_key()));
+    assert!(matches!(&reported[1], RegistryEvent::Changed { service: named, .. } if *named == service_key()));
 }
 
 /// A forwarded operation with its logical time, from a node that does not know the instance.
-fn forwarded_request(asked: domain::naming::Stamp, operation: InstanceOperation) -> forward::Request {
+fn forwarded_request(received_stamp: domain::naming::Stamp, operation: InstanceOperation) -> forward::Request {
     forward::Request {
         id: 1,
-        asked,
-        above: domain::naming::Stamp::default(),
+        received_stamp,
+        highest_known_stamp: domain::naming::Stamp::default(),
         operation,
     }
 }
 
 fn forwarded_result(node: &Discovery, request: forward::Request) -> Option<OperationResult> {
-    Some(node.execute_forwarded(request)?.done)
+    Some(node.execute_forwarded(request)?.result)
 }
 
 #[tokio::test(start_paused = true)]
 async fn forward_reply_has_record_except_for_noop_heartbeat() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     node.run_tick();
     let says = |what: OperationKind| {
         let asked = node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
         let reply = node
-            .execute_forwarded(forwarded_request(asked, operation(what)))
+            .execute_forwarded(forwarded_request(asked, instance_operation(what)))
             .expect("in time");
         let record = reply.record.map(|(origin, delta)| {
             assert_eq!(origin, node.with_registry(|registry, _| registry.local_origin()));
             delta.written.expect("a record").1
         });
-        (reply.done, record)
+        (reply.result, record)
     };
     let beat = || OperationKind::Beat {
         full: Some(Arc::new(Instance::default())),
     };
     let taken = OperationResult::Beat { interval_ms: 5_000 };
     let (done, born) = says(beat());
-    assert!(matches!(born, Some(Body::Live { healthy: true, .. })), "{born:?}");
+    assert!(matches!(born, Some(RecordBody::Live { healthy: true, .. })), "{born:?}");
     assert_eq!((done, says(beat())), (taken.clone(), (taken, None)));
-    let (done, registered) = says(register().what);
-    assert_eq!((done, registered.is_some()), (OperationResult::Yes, true));
+    let (done, registered) = says(register_operation().kind);
+    assert_eq!((done, registered.is_some()), (OperationResult::Success, true));
     let (done, gone) = says(OperationKind::Deregister);
-    assert_eq!(done, OperationResult::Yes);
-    assert!(matches!(gone, Some(Body::Tombstone { .. })), "{gone:?}");
+    assert_eq!(done, OperationResult::Success);
+    assert!(matches!(gone, Some(RecordBody::Tombstone { .. })), "{gone:?}");
     assert_eq!(
         says(OperationKind::Beat { full: None }),
         (OperationResult::UnknownBeat, None)
@@ -287,33 +287,33 @@ async fn forward_reply_has_record_except_for_noop_heartbeat() {
 #[tokio::test(start_paused = true)]
 async fn late_forwarded_operation_is_not_executed() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let now = || node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
     let asked = now();
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(
-        forwarded_result(&node, forwarded_request(asked, register())),
-        Some(OperationResult::Yes)
+        forwarded_result(&node, forwarded_request(asked, register_operation())),
+        Some(OperationResult::Success)
     );
-    let deregistered = forwarded_request(asked, operation(OperationKind::Deregister));
+    let deregistered = forwarded_request(asked, instance_operation(OperationKind::Deregister));
     assert_eq!(
         forwarded_result(&node, deregistered.clone()),
-        Some(OperationResult::NotHere),
+        Some(OperationResult::NotExecuted),
         "the registration is newer"
     );
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert_eq!(
-        forwarded_result(&node, forwarded_request(asked, register())),
-        Some(OperationResult::NotHere),
+        forwarded_result(&node, forwarded_request(asked, register_operation())),
+        Some(OperationResult::NotExecuted),
         "its sender has done it by now"
     );
     assert_eq!(
         forwarded_result(
             &node,
-            forwarded_request(now(), operation(OperationKind::Deregister))
+            forwarded_request(now(), instance_operation(OperationKind::Deregister))
         ),
-        Some(OperationResult::Yes)
+        Some(OperationResult::Success)
     );
     running.abort();
 }
@@ -321,26 +321,26 @@ async fn late_forwarded_operation_is_not_executed() {
 #[tokio::test(start_paused = true)]
 async fn registration_timestamp_exceeds_forwarder_timestamp() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
-    node.execute(register());
+    let node = open_discovery(dir.path());
+    node.execute(register_operation());
     let highest =
-        || node.with_registry(|registry, _| registry.highest_stamp(&service(), &register().endpoint));
+        || node.with_registry(|registry, _| registry.highest_stamp(&service_key(), &register_operation().endpoint));
     let first = highest();
-    let above = domain::naming::Stamp(first.0 + 5);
+    let highest_known_stamp = domain::naming::Stamp(first.0 + 5);
     let again = forward::Request {
-        above,
-        ..forwarded_request(above, register())
+        highest_known_stamp,
+        ..forwarded_request(highest_known_stamp, register_operation())
     };
-    assert_eq!(forwarded_result(&node, again), Some(OperationResult::Yes));
+    assert_eq!(forwarded_result(&node, again), Some(OperationResult::Success));
     assert!(
-        highest() > above,
+        highest() > highest_known_stamp,
         "no redo: a deregistration of that stamp would hide it"
     );
 }
 
 /// The clusters in which an address is registered, and whether heartbeats keep it alive.
-fn clusters(node: &Discovery) -> Vec<String> {
-    let service = service();
+fn registered_clusters(node: &Discovery) -> Vec<String> {
+    let service = service_key();
     node.with_registry(|registry, _| {
         let places = registry.instances(&service).map(|(place, _)| place);
         places.map(|place| place.cluster.to_string()).collect()
@@ -351,117 +351,117 @@ fn clusters(node: &Discovery) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn heartbeat_instance_belongs_to_one_cluster() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let within = |cluster: &str, mut operation: InstanceOperation| {
         operation.endpoint = Endpoint::new("10.0.0.1", 80, cluster);
         operation
     };
     let other = |ip: &str, port| InstanceOperation {
         endpoint: Endpoint::new(ip, port, "a"),
-        ..register()
+        ..register_operation()
     };
     node.execute(other("10.0.0.1", 81));
     node.execute(other("10.0.0.0", 80));
     for cluster in ["b", "DEFAULT", "c"] {
-        assert_eq!(node.execute(within(cluster, register())), OperationResult::Yes);
-        assert_eq!(clusters(&node), ["a", cluster, "a"]);
+        assert_eq!(node.execute(within(cluster, register_operation())), OperationResult::Success);
+        assert_eq!(registered_clusters(&node), ["a", cluster, "a"]);
     }
     // A heartbeat that was sent earlier does not register the instance again.
     let full = Some(Arc::new(Instance::default()));
-    node.execute(within("b", operation(OperationKind::Beat { full })));
-    assert_eq!(clusters(&node), ["a", "c", "a"]);
+    node.execute(within("b", instance_operation(OperationKind::Beat { full })));
+    assert_eq!(registered_clusters(&node), ["a", "c", "a"]);
     // An instance that is kept alive by a connection is not removed.
     node.update(|registry, now_ms| {
         let owner = domain::naming::Owner::Connection("one".into());
         let place = Endpoint::new("10.0.0.1", 80, "d");
         registry
-            .register(now_ms, &owner, &service(), &place, Instance::default(), true)
+            .register(now_ms, &owner, &service_key(), &place, Instance::default(), true)
             .expect("ephemeral");
     });
-    node.execute(within("b", register()));
-    assert_eq!(clusters(&node), ["a", "b", "d", "a"]);
+    node.execute(within("b", register_operation()));
+    assert_eq!(registered_clusters(&node), ["a", "b", "d", "a"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn deregistration_without_cluster_finds_instance() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let now = || node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
     let before = now();
     tokio::time::sleep(Duration::from_millis(10)).await;
     let in_c = InstanceOperation {
         endpoint: Endpoint::new("10.0.0.1", 80, "c"),
-        ..register()
+        ..register_operation()
     };
     node.execute(in_c.clone());
-    node.execute(operation(OperationKind::Deregister));
-    assert_eq!(clusters(&node), ["c"], "it named the default one");
-    let goes = operation(OperationKind::DeregisterAnywhere);
+    node.execute(instance_operation(OperationKind::Deregister));
+    assert_eq!(registered_clusters(&node), ["c"], "it named the default one");
+    let goes = instance_operation(OperationKind::DeregisterAnywhere);
     assert_eq!(
         forwarded_result(&node, forwarded_request(before, goes.clone())),
-        Some(OperationResult::NotHere),
+        Some(OperationResult::NotExecuted),
         "the registration is newer"
     );
-    assert_eq!(clusters(&node), ["c"]);
+    assert_eq!(registered_clusters(&node), ["c"]);
     let reply = node
         .execute_forwarded(forwarded_request(now(), goes.clone()))
         .expect("in time");
     let (_, record) = reply.record.expect("a tombstone");
     assert_eq!(
-        (reply.done, &*record.key.endpoint.cluster),
-        (OperationResult::Yes, "c")
+        (reply.result, &*record.key.endpoint.cluster),
+        (OperationResult::Success, "c")
     );
-    assert!(clusters(&node).is_empty());
+    assert!(registered_clusters(&node).is_empty());
     let late = InstanceOperation {
-        what: OperationKind::Beat {
+        kind: OperationKind::Beat {
             full: Some(Arc::new(Instance::default())),
         },
         ..in_c
     };
     node.execute(late);
-    assert!(clusters(&node).is_empty(), "as after any deregistration");
+    assert!(registered_clusters(&node).is_empty(), "as after any deregistration");
     // The instance in the default cluster is removed first.
-    node.execute(register());
+    node.execute(register_operation());
     node.update(|registry, now_ms| {
         let owner = domain::naming::Owner::Connection("one".into());
         let place = Endpoint::new("10.0.0.1", 80, "d");
         registry
-            .register(now_ms, &owner, &service(), &place, Instance::default(), true)
+            .register(now_ms, &owner, &service_key(), &place, Instance::default(), true)
             .expect("ephemeral");
     });
     node.execute(goes.clone());
-    assert_eq!(clusters(&node), ["d"]);
+    assert_eq!(registered_clusters(&node), ["d"]);
     // An instance that is kept alive by a connection is not removed, even if another client sends heartbeats for it and
     // deregisters it.
     let in_d = |what| InstanceOperation {
         endpoint: Endpoint::new("10.0.0.1", 80, "d"),
-        ..operation(what)
+        ..instance_operation(what)
     };
     node.execute(goes);
     node.execute(in_d(OperationKind::Deregister));
     node.execute(in_d(OperationKind::Beat { full: None }));
     node.execute(in_d(OperationKind::Deregister));
-    assert_eq!(clusters(&node), ["d"]);
+    assert_eq!(registered_clusters(&node), ["d"]);
     node.update(|registry, now_ms| registry.disconnect(now_ms, &"one".into()));
-    assert!(clusters(&node).is_empty());
+    assert!(registered_clusters(&node).is_empty());
     running.abort();
 }
 
 #[derive(Clone, Copy)]
 enum RecordFileCondition {
-    Whole,
-    Damaged,
+    Intact,
+    Corrupt,
     Old,
 }
 
 /// The number of instances that the node lists for a service, or its readiness if it cannot serve the list.
-async fn listed_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
-    match node.service_readiness(&service()) {
+async fn listed_instance_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
+    match node.service_readiness(&service_key()) {
         Readiness::Ready => {
-            let answer = node.query(&service(), &Filter::default(), ResponseFormat::Http);
-            let answer: serde_json::Value = serde_json::from_slice(&answer).expect("JSON");
-            Ok(answer["hosts"].as_array().expect("an array").len())
+            let response = node.query(&service_key(), &Filter::default(), ResponseFormat::Http);
+            let response: serde_json::Value = serde_json::from_slice(&response).expect("JSON");
+            Ok(response["hosts"].as_array().expect("an array").len())
         }
         readiness => Err(readiness),
     }
@@ -470,13 +470,13 @@ async fn listed_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
 /// Runs a node with two services of two instances each, removes both instances of the second service, and kills the
 /// node.
 async fn run_and_kill(dir: &std::path::Path) {
-    let node = open(dir);
+    let node = open_discovery(dir);
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
         tokio::spawn(Arc::clone(&node).run_save_loop()),
     ];
     let place = |port| Endpoint::new("10.0.0.1", port, "");
-    let mut output = register();
+    let mut output = register_operation();
     for name in ["s", "gone"] {
         for port in [80, 81] {
             output.service = ServiceKey::new(&NamespaceId::default(), "g", name);
@@ -489,7 +489,7 @@ async fn run_and_kill(dir: &std::path::Path) {
         registry.register(
             now_ms,
             &connection,
-            &service(),
+            &service_key(),
             &place(82),
             Instance::default(),
             true,
@@ -498,9 +498,9 @@ async fn run_and_kill(dir: &std::path::Path) {
     .expect("of one kind");
     tokio::time::sleep(Duration::from_secs(60)).await;
     // All instances without heartbeats have expired; only the connection's instance remains.
-    assert_eq!(listed_count(&node).await, Ok(1));
+    assert_eq!(listed_instance_count(&node).await, Ok(1));
     for port in [80, 81] {
-        output.service = service();
+        output.service = service_key();
         output.endpoint = place(port);
         node.execute(output.clone());
     }
@@ -514,46 +514,46 @@ async fn run_and_kill(dir: &std::path::Path) {
 #[tokio::test(start_paused = true)]
 async fn last_changes_survive_graceful_restart() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
-    node.execute(register());
+    let node = open_discovery(dir.path());
+    node.execute(register_operation());
     node.close();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
         tokio::spawn(Arc::clone(&node).run_save_loop()),
     ];
     tokio::time::sleep(Duration::from_millis(300)).await;
-    assert_eq!(listed_count(&node).await, Ok(1));
+    assert_eq!(listed_instance_count(&node).await, Ok(1));
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test(start_paused = true)]
 async fn node_killed_after_first_registration_waits_for_clients() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_millis(250)).await;
-    node.execute(register());
+    node.execute(register_operation());
     tokio::time::sleep(Duration::from_millis(5)).await;
     running.abort();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     node.run_tick();
-    assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
+    assert_eq!(listed_instance_count(&node).await, Err(Readiness::AwaitingClients));
 }
 
 #[tokio::test(start_paused = true)]
 async fn single_node_restores_records_after_restart() {
     for kept in [
-        RecordFileCondition::Whole,
-        RecordFileCondition::Damaged,
+        RecordFileCondition::Intact,
+        RecordFileCondition::Corrupt,
         RecordFileCondition::Old,
     ] {
         let dir = tempfile::tempdir().unwrap();
         run_and_kill(dir.path()).await;
         let file = dir.path().join("instances");
         match kept {
-            RecordFileCondition::Whole => {}
-            RecordFileCondition::Damaged => std::fs::write(&file, b"rnacosFR, but then").unwrap(),
+            RecordFileCondition::Intact => {}
+            RecordFileCondition::Corrupt => std::fs::write(&file, b"rnacosFR, but then").unwrap(),
             RecordFileCondition::Old => WatermarkFile::in_directory(dir.path())
                 .store(Watermark {
                     reserved: 1_000,
@@ -562,7 +562,7 @@ async fn single_node_restores_records_after_restart() {
                 })
                 .unwrap(),
         }
-        let node = open(dir.path());
+        let node = open_discovery(dir.path());
         let running = tokio::spawn(Arc::clone(&node).run());
         let keeping = tokio::spawn(Arc::clone(&node).run_save_loop());
         tokio::time::sleep(Duration::from_millis(300)).await;
@@ -572,41 +572,41 @@ async fn single_node_restores_records_after_restart() {
             Readiness::AwaitingClients,
             "never empty"
         );
-        let RecordFileCondition::Whole = kept else {
-            assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
+        let RecordFileCondition::Intact = kept else {
+            assert_eq!(listed_instance_count(&node).await, Err(Readiness::AwaitingClients));
             continue;
         };
         assert_eq!(node.readiness(), Readiness::Provisional);
-        assert_eq!(listed_count(&node).await, Ok(3));
+        assert_eq!(listed_instance_count(&node).await, Ok(3));
         // One instance keeps sending light heartbeats, one is deregistered, and one never reconnects.
-        let beaten = node.execute(operation(OperationKind::Beat { full: None }));
+        let beaten = node.execute(instance_operation(OperationKind::Beat { full: None }));
         assert_eq!(beaten, OperationResult::Beat { interval_ms: 5_000 });
-        let mut gone = operation(OperationKind::Deregister);
+        let mut gone = instance_operation(OperationKind::Deregister);
         gone.endpoint = Endpoint::new("10.0.0.1", 81, "");
         node.execute(gone);
-        assert_eq!(listed_count(&node).await, Ok(2));
+        assert_eq!(listed_instance_count(&node).await, Ok(2));
         // The node is killed again before the clients had time to register again.
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
-        let node = open(dir.path());
+        let node = open_discovery(dir.path());
         let running = tokio::spawn(Arc::clone(&node).run());
         let keeping = tokio::spawn(Arc::clone(&node).run_save_loop());
         tokio::time::sleep(Duration::from_millis(300)).await;
-        assert_eq!(listed_count(&node).await, Ok(2));
+        assert_eq!(listed_instance_count(&node).await, Ok(2));
         for _ in 0..10 {
             tokio::time::sleep(Duration::from_secs(5)).await;
-            node.execute(operation(OperationKind::Beat { full: None }));
+            node.execute(instance_operation(OperationKind::Beat { full: None }));
         }
         assert_eq!(node.readiness(), Readiness::Ready);
-        assert_eq!(listed_count(&node).await, Ok(1), "the grace is over");
+        assert_eq!(listed_instance_count(&node).await, Ok(1), "the grace is over");
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
         // The file was rewritten in the meantime and contains only these instances.
-        let node = open(dir.path());
+        let node = open_discovery(dir.path());
         node.run_tick();
-        assert_eq!(listed_count(&node).await, Ok(1));
+        assert_eq!(listed_instance_count(&node).await, Ok(1));
     }
 }
 
@@ -623,19 +623,19 @@ fn inode(dir: &std::path::Path) -> u64 {
 #[tokio::test(start_paused = true)]
 async fn record_file_is_rewritten_only_when_mostly_outdated() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let say = |record: &str| {
         for port in 1..=1_200 {
             let instance = Instance {
                 metadata: [("word", record.repeat(4_096))].into_iter().collect(),
                 ..Instance::default()
             };
-            let mut operation = operation(OperationKind::Register {
+            let mut operation = instance_operation(OperationKind::Register {
                 instance: Arc::new(instance),
                 healthy: true,
             });
             operation.endpoint = Endpoint::new("10.0.0.1", port, "");
-            assert_eq!(node.execute(operation), OperationResult::Yes);
+            assert_eq!(node.execute(operation), OperationResult::Success);
         }
         node.save_now();
     };
@@ -648,23 +648,23 @@ async fn record_file_is_rewritten_only_when_mostly_outdated() {
     say("c");
     say("d");
     assert_ne!(inode(dir.path()), first);
-    let again = open(dir.path());
+    let again = open_discovery(dir.path());
     again.run_tick();
-    assert_eq!(again.stats().copies, 1_200);
+    assert_eq!(again.stats().replicated_records, 1_200);
 }
 
 #[tokio::test(start_paused = true)]
 async fn cluster_waits_for_clients_before_serving_saved_records() {
     let dir = tempfile::tempdir().unwrap();
     run_and_kill(dir.path()).await;
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(14)).await;
-    assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
+    assert_eq!(listed_instance_count(&node).await, Err(Readiness::AwaitingClients));
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(
-        listed_count(&node).await,
+        listed_instance_count(&node).await,
         Ok(3),
         "nobody came back, and nobody said otherwise"
     );
@@ -677,15 +677,15 @@ async fn cluster_waits_for_clients_before_serving_saved_records() {
 async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
     let dir = tempfile::tempdir().unwrap();
     run_and_kill(dir.path()).await;
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(8)).await;
-    let known = node.with_registry(|registry, _| registry.instance(&service(), &register().endpoint));
+    let known = node.with_registry(|registry, _| registry.instance(&service_key(), &register_operation().endpoint));
     assert!(known.is_some());
-    let beat = || node.execute(operation(OperationKind::Beat { full: None }));
+    let beat = || node.execute(instance_operation(OperationKind::Beat { full: None }));
     assert_eq!(beat(), OperationResult::UnknownBeat);
-    assert_eq!(node.execute(register()), OperationResult::Yes);
+    assert_eq!(node.execute(register_operation()), OperationResult::Success);
     assert_eq!(beat(), OperationResult::Beat { interval_ms: 5_000 });
     running.abort();
 }
@@ -705,7 +705,7 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
     let node = open_with_rows(dir.path(), Box::new(rows));
     let running = tokio::spawn(Arc::clone(&node).run());
     let ports = || {
-        let view = node.with_registry(|registry, _| registry.view(&service(), &Filter::default()));
+        let view = node.with_registry(|registry, _| registry.view(&service_key(), &Filter::default()));
         let hosts = view.unwrap_or_default().hosts.into_iter();
         hosts.map(|(endpoint, _)| endpoint.port).collect::<Vec<_>>()
     };
@@ -728,18 +728,18 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
 #[tokio::test(start_paused = true)]
 async fn suspended_single_node_resumes_with_its_records() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let hung_up = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&hung_up);
     node.set_disconnect_clients(Box::new(move || flag.store(true, Relaxed)));
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
-        let seen = node.with_registry(|registry, _| registry.instance(&service(), &endpoint));
+        let seen = node.with_registry(|registry, _| registry.instance(&service_key(), &endpoint));
         seen.map(|seen| seen.healthy)
     };
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(node.execute(register()), OperationResult::Yes);
+    assert_eq!(node.execute(register_operation()), OperationResult::Success);
     tokio::time::advance(Duration::from_secs(120)).await;
     tokio::time::sleep(Duration::from_secs(14)).await;
     assert_eq!((node.readiness(), healthy()), (Readiness::Ready, Some(true)));
@@ -756,21 +756,21 @@ async fn suspended_single_node_resumes_with_its_records() {
 #[tokio::test(start_paused = true)]
 async fn disabled_expiry_keeps_instances_but_not_tombstones() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path());
+    let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(1)).await;
     node.set_expiry(false);
-    let mut gone = register();
+    let mut gone = register_operation();
     gone.endpoint.port = 81;
-    assert_eq!(node.execute(register()), OperationResult::Yes);
-    assert_eq!(node.execute(gone.clone()), OperationResult::Yes);
-    gone.what = OperationKind::Deregister;
-    assert_eq!(node.execute(gone), OperationResult::Yes);
+    assert_eq!(node.execute(register_operation()), OperationResult::Success);
+    assert_eq!(node.execute(gone.clone()), OperationResult::Success);
+    gone.kind = OperationKind::Deregister;
+    assert_eq!(node.execute(gone), OperationResult::Success);
     let records = || node.with_registry(|registry, _| registry.own_record_count());
     assert_eq!(records(), 2);
     tokio::time::sleep(Duration::from_secs(1_200)).await;
     assert_eq!(records(), 1);
-    let seen = node.with_registry(|registry, _| registry.instance(&service(), &register().endpoint));
+    let seen = node.with_registry(|registry, _| registry.instance(&service_key(), &register_operation().endpoint));
     assert!(seen.expect("it stays").healthy);
     running.abort();
 }
@@ -791,7 +791,7 @@ async fn changes_applied_during_read_take_precedence() {
         Ok(vec![persistent_instance(80), persistent_instance(81)])
     };
     let node = open_with_rows(dir.path(), Box::new(rows));
-    node.lock().fed = RowLoadState::No;
+    node.lock().row_load_state = RowLoadState::NotLoaded;
     node.read_rows(&mut RowLoader::default());
     begins.recv().expect("it is read");
     let gone = match persistent_instance(80) {
@@ -800,16 +800,16 @@ async fn changes_applied_during_read_take_precedence() {
         } => ReplicatedNamingValue::Instance {
             service,
             endpoint,
-            set: None,
+            value: None,
         },
         other => other,
     };
     node.apply_replicated(&[gone, persistent_instance(82)]);
     goes_on.send(()).expect("the read waits");
-    while !matches!(node.lock().fed, RowLoadState::Yes) {
+    while !matches!(node.lock().row_load_state, RowLoadState::Loaded) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let view = node.with_registry(|registry, _| registry.view(&service(), &Filter::default()));
+    let view = node.with_registry(|registry, _| registry.view(&service_key(), &Filter::default()));
     let hosts = view.unwrap_or_default().hosts.into_iter();
     assert_eq!(
         hosts.map(|(endpoint, _)| endpoint.port).collect::<Vec<_>>(),
@@ -819,9 +819,9 @@ async fn changes_applied_during_read_take_precedence() {
 
 fn persistent_instance(port: u16) -> ReplicatedNamingValue {
     ReplicatedNamingValue::Instance {
-        service: service(),
+        service: service_key(),
         endpoint: Endpoint::new("10.0.0.1", port, ""),
-        set: Some(StoredInstance {
+        value: Some(StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy: true,
         }),

@@ -15,15 +15,15 @@ const OFFSET_TOLERANCE_MS: u64 = 500;
 #[derive(Debug)]
 pub(super) struct PreviousRun {
     /// Writes the high-water mark of this run.
-    pub(super) reserve: StampWatermark,
+    pub(super) watermark: TimestampWatermark,
     /// First timestamp for instance lists: the wall clock or the high-water mark, whichever is higher.
     pub(super) floor: u64,
     /// First timestamp for operations, as if their logical clock had kept running.
     pub(super) records_floor: u64,
     /// True if clients of the previous run are expected to register again.
-    pub(super) held: bool,
+    pub(super) expects_clients: bool,
     /// Wall-clock time since the previous run ended, in milliseconds, accurate to a minute.
-    pub(super) away_ms: u64,
+    pub(super) downtime_ms: u64,
 }
 
 /// State that is persisted for the next run.
@@ -40,7 +40,7 @@ pub(super) struct RestartInfo {
 
 /// Tracks the content of the watermark file, and when it has to be rewritten.
 #[derive(Debug)]
-pub(super) struct StampWatermark {
+pub(super) struct TimestampWatermark {
     file: WatermarkFile,
     /// The last content that was written.
     stored: Watermark,
@@ -48,7 +48,7 @@ pub(super) struct StampWatermark {
     failed: bool,
 }
 
-impl StampWatermark {
+impl TimestampWatermark {
     /// Reads the high-water mark of the previous run and writes a higher one for this run. Blocks.
     ///
     /// # Errors
@@ -80,17 +80,17 @@ impl StampWatermark {
             Err(error) if error.is_disk_full() => Watermark { reserved: 0, ..last },
             written => written.map(|()| stored)?,
         };
-        let reserve = StampWatermark {
+        let watermark = TimestampWatermark {
             file,
             stored,
             failed: false,
         };
         Ok(PreviousRun {
-            reserve,
+            watermark,
             floor,
             records_floor: wall_ms.saturating_add(last.ahead_ms),
-            held: last.in_use,
-            away_ms: wall_ms.saturating_sub(last.reserved.saturating_sub(WATERMARK_LEAD_MS)),
+            expects_clients: last.in_use,
+            downtime_ms: wall_ms.saturating_sub(last.reserved.saturating_sub(WATERMARK_LEAD_MS)),
         })
     }
 
@@ -148,9 +148,9 @@ mod tests {
     fn restart_begins_above_issued_timestamps() {
         let dir = tempfile::tempdir().unwrap();
         let file = WatermarkFile::in_directory(dir.path());
-        let left = StampWatermark::open(file.clone(), 1_000_000).unwrap();
-        assert_eq!((left.floor, left.held), (1_000_000, false));
-        let mut reserve = left.reserve;
+        let left = TimestampWatermark::open(file.clone(), 1_000_000).unwrap();
+        assert_eq!((left.floor, left.expects_clients), (1_000_000, false));
+        let mut reserve = left.watermark;
         let known = |lists_ms, in_use| RestartInfo {
             lists_ms,
             ahead_ms: 7,
@@ -174,14 +174,14 @@ mod tests {
             "by that much acts would be out of order"
         );
         // The wall clock was set back.
-        let left = StampWatermark::open(file.clone(), 5).unwrap();
-        assert_eq!((left.floor, left.held, left.away_ms), (1_100_000, true, 0));
+        let left = TimestampWatermark::open(file.clone(), 5).unwrap();
+        assert_eq!((left.floor, left.expects_clients, left.downtime_ms), (1_100_000, true, 0));
         assert_eq!(
             left.records_floor, 12,
             "what is reserved does not matter for records"
         );
-        let left = StampWatermark::open(file, 2_000_000).unwrap();
-        assert_eq!(left.away_ms, 900_000, "it began at 1,100,000 by its own clock");
+        let left = TimestampWatermark::open(file, 2_000_000).unwrap();
+        assert_eq!(left.downtime_ms, 900_000, "it began at 1,100,000 by its own clock");
     }
 
     #[test]
@@ -190,9 +190,9 @@ mod tests {
         let file = WatermarkFile::in_directory(dir.path());
         let mut wall_ms = 1_000_000;
         for _ in 0..100 {
-            let left = StampWatermark::open(file.clone(), wall_ms).unwrap();
+            let left = TimestampWatermark::open(file.clone(), wall_ms).unwrap();
             assert!(left.floor <= wall_ms + 1, "{} at {wall_ms}", left.floor);
-            let mut reserve = left.reserve;
+            let mut reserve = left.watermark;
             wall_ms += 15;
             let last = RestartInfo {
                 lists_ms: left.floor + 10,

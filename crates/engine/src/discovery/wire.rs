@@ -15,7 +15,7 @@ use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, R
 use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
+    BUCKET_COUNT, Batch, RecordBody, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
     Revision, Stamp,
 };
 
@@ -27,19 +27,19 @@ pub enum WireError {
     Protobuf(#[from] prost::DecodeError),
     /// The frame contains an invalid value.
     #[error("invalid service registry message: {0}")]
-    Impossible(&'static str),
+    InvalidValue(&'static str),
 }
 
 /// Encodes a message of the replication protocol.
 pub fn encode_message(message: &Message) -> Bytes {
     use pb::distro::Message as Wire;
     let wire = match message {
-        Message::Hello { origin, knows, lacks } => Wire::Hello(pb::Hello {
+        Message::Hello { origin, known_revision, incomplete } => Wire::Hello(pb::Hello {
             origin: origin_to_wire(*origin),
-            knows_origin: knows.and_then(|(origin, _)| origin_to_wire(origin)),
-            knows_revision: knows.map(|(_, revision)| revision.0).unwrap_or_default(),
-            lacks: lacks.is_some(),
-            awaits_ms: client_wait_ms_to_wire(lacks),
+            knows_origin: known_revision.and_then(|(origin, _)| origin_to_wire(origin)),
+            knows_revision: known_revision.map(|(_, revision)| revision.0).unwrap_or_default(),
+            lacks: incomplete.is_some(),
+            awaits_ms: client_wait_ms_to_wire(incomplete),
         }),
         Message::Changes(batch) => Wire::Changes(pb::Batch {
             origin: origin_to_wire(batch.origin),
@@ -47,30 +47,30 @@ pub fn encode_message(message: &Message) -> Bytes {
             through: batch.through.0,
             services: deltas_to_wire(&batch.deltas),
         }),
-        Message::Known { origin, known, go_on } => Wire::Known(pb::Known {
+        Message::Ack { origin, known, resume } => Wire::Known(pb::Known {
             origin: origin_to_wire(*origin),
             known: known.0,
-            go_on: *go_on,
+            go_on: *resume,
         }),
         Message::Verify {
-            heard,
+            digests,
             times,
-            lacks,
-            begin_again,
+            incomplete,
+            resync,
         } => Wire::Verify(pb::Verify {
-            heard: heard.iter().map(origin_digest_to_wire).collect(),
+            heard: digests.iter().map(origin_digest_to_wire).collect(),
             clock: times.lists.0,
             acts_clock: times.records.0,
-            lacks: lacks.is_some(),
-            begin_again: *begin_again,
-            awaits_ms: client_wait_ms_to_wire(lacks),
+            lacks: incomplete.is_some(),
+            begin_again: *resync,
+            awaits_ms: client_wait_ms_to_wire(incomplete),
         }),
-        Message::Alive { times } => Wire::Alive(pb::Alive {
+        Message::Heartbeat { times } => Wire::Alive(pb::Alive {
             clock: times.lists.0,
             acts_clock: times.records.0,
         }),
-        Message::AskVerify => Wire::Tell(pb::Tell {}),
-        Message::Ask {
+        Message::RequestDigests => Wire::Tell(pb::Tell {}),
+        Message::RequestBuckets {
             origin,
             buckets,
             after,
@@ -100,17 +100,17 @@ pub fn encode_message(message: &Message) -> Bytes {
 /// See [`WireError`].
 pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
     use pb::distro::Message as Wire;
-    size::check(&frame, &size::DISTRO)?;
+    size::check_decoded_size(&frame, &size::DISTRO)?;
     let Some(wire) = pb::Distro::decode(frame)?.message else {
         return Ok(None);
     };
     Ok(Some(match wire {
         Wire::Hello(hello) => Message::Hello {
             origin: required_origin_from_wire(hello.origin)?,
-            knows: hello
+            known_revision: hello
                 .knows_origin
                 .map(|origin| (origin_from_wire(origin), Revision(hello.knows_revision))),
-            lacks: incomplete_data_from_wire(hello.lacks, hello.awaits_ms),
+            incomplete: incomplete_data_from_wire(hello.lacks, hello.awaits_ms),
         },
         Wire::Changes(batch) => Message::Changes(Arc::new(Batch {
             origin: required_origin_from_wire(batch.origin)?,
@@ -118,26 +118,26 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
             through: Revision(batch.through),
             deltas: deltas_from_wire(batch.services)?,
         })),
-        Wire::Known(known) => Message::Known {
+        Wire::Known(known) => Message::Ack {
             origin: required_origin_from_wire(known.origin)?,
             known: Revision(known.known),
-            go_on: known.go_on,
+            resume: known.go_on,
         },
         Wire::Verify(verify) => Message::Verify {
-            heard: verify
+            digests: verify
                 .heard
                 .into_iter()
                 .map(origin_digest_from_wire)
                 .collect::<Result<_, _>>()?,
             times: logical_times_from_wire(verify.clock, verify.acts_clock),
-            lacks: incomplete_data_from_wire(verify.lacks, verify.awaits_ms),
-            begin_again: verify.begin_again,
+            incomplete: incomplete_data_from_wire(verify.lacks, verify.awaits_ms),
+            resync: verify.begin_again,
         },
-        Wire::Alive(alive) => Message::Alive {
+        Wire::Alive(alive) => Message::Heartbeat {
             times: logical_times_from_wire(alive.clock, alive.acts_clock),
         },
-        Wire::Tell(pb::Tell {}) => Message::AskVerify,
-        Wire::Ask(ask) => Message::Ask {
+        Wire::Tell(pb::Tell {}) => Message::RequestDigests,
+        Wire::Ask(ask) => Message::RequestBuckets {
             origin: required_origin_from_wire(ask.origin)?,
             buckets: buckets_from_wire(ask.buckets)?,
             after: ask.after.map(record_key_from_wire).transpose()?,
@@ -164,8 +164,8 @@ pub fn encode_forward(frame: &Frame) -> Bytes {
     let wire = match frame {
         Frame::Request(request) => pb::Forward {
             id: request.id,
-            asked: request.asked.0,
-            above: request.above.0,
+            asked: request.received_stamp.0,
+            above: request.highest_known_stamp.0,
             frame: Some(Wire::Act(operation_to_wire(&request.operation))),
         },
         Frame::Reply(reply) => pb::Forward {
@@ -183,7 +183,7 @@ pub fn encode_forward(frame: &Frame) -> Bytes {
 /// See [`WireError`].
 pub fn decode_forward(frame: Bytes) -> Result<Option<Frame>, WireError> {
     use pb::forward::Frame as Wire;
-    size::check(&frame, &size::FORWARD)?;
+    size::check_decoded_size(&frame, &size::FORWARD)?;
     let pb::Forward {
         id,
         frame,
@@ -195,8 +195,8 @@ pub fn decode_forward(frame: Bytes) -> Result<Option<Frame>, WireError> {
         Some(Wire::Act(operation)) => operation_from_wire(operation)?.map(|operation| {
             Frame::Request(Request {
                 id,
-                asked: Stamp(asked),
-                above: Stamp(above),
+                received_stamp: Stamp(asked),
+                highest_known_stamp: Stamp(above),
                 operation,
             })
         }),
@@ -217,25 +217,25 @@ fn origin_from_wire(origin: pb::Origin) -> Origin {
 fn required_origin_from_wire(origin: Option<pb::Origin>) -> Result<Origin, WireError> {
     origin
         .map(origin_from_wire)
-        .ok_or(WireError::Impossible("missing origin"))
+        .ok_or(WireError::InvalidValue("missing origin"))
 }
 
 fn bucket_from_wire(bucket: u32) -> Result<usize, WireError> {
     let bucket = bucket as usize;
-    let impossible = WireError::Impossible("bucket out of range");
+    let impossible = WireError::InvalidValue("bucket out of range");
     (bucket < BUCKET_COUNT).then_some(bucket).ok_or(impossible)
 }
 
 fn buckets_from_wire(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
     // The response contains all records of each requested bucket.
     if asked.len() > BUCKET_COUNT {
-        return Err(WireError::Impossible("too many buckets"));
+        return Err(WireError::InvalidValue("too many buckets"));
     }
     asked.into_iter().map(bucket_from_wire).collect()
 }
 
 fn client_wait_ms_to_wire(lacks: &Option<IncompleteData>) -> u64 {
-    lacks.map(|lacks| lacks.awaits_ms).unwrap_or_default()
+    lacks.map(|lacks| lacks.remaining_wait_ms).unwrap_or_default()
 }
 
 fn logical_times_from_wire(lists: u64, records: u64) -> LogicalTimes {
@@ -245,22 +245,22 @@ fn logical_times_from_wire(lists: u64, records: u64) -> LogicalTimes {
     }
 }
 
-fn incomplete_data_from_wire(lacks: bool, awaits_ms: u64) -> Option<IncompleteData> {
-    lacks.then_some(IncompleteData { awaits_ms })
+fn incomplete_data_from_wire(lacks: bool, remaining_wait_ms: u64) -> Option<IncompleteData> {
+    lacks.then_some(IncompleteData { remaining_wait_ms })
 }
 
 fn origin_digest_to_wire(heard: &OriginDigest) -> pb::Heard {
     pb::Heard {
         origin: origin_to_wire(heard.origin),
         known: heard.known.0,
-        sums: heard.sums.to_vec(),
+        sums: heard.checksums.to_vec(),
         absent_ms: heard.absent_ms,
         newest: if heard.newest > heard.known {
             heard.newest.0
         } else {
             0
         },
-        silent_ms: heard.silent_ms,
+        silent_ms: heard.since_contact_ms,
     }
 }
 
@@ -270,8 +270,8 @@ fn origin_digest_from_wire(heard: pb::Heard) -> Result<OriginDigest, WireError> 
         origin: required_origin_from_wire(heard.origin)?,
         known: Revision(heard.known),
         newest: Revision(heard.newest.max(heard.known)),
-        sums: sums.map_err(|_| WireError::Impossible("invalid digest size"))?,
-        silent_ms: heard.silent_ms,
+        checksums: sums.map_err(|_| WireError::InvalidValue("invalid digest size"))?,
+        since_contact_ms: heard.silent_ms,
         absent_ms: heard.absent_ms,
     })
 }
@@ -285,7 +285,7 @@ fn service_to_wire(key: &ServiceKey) -> pb::Service {
 }
 
 fn service_from_wire(service: Option<pb::Service>) -> Result<ServiceKey, WireError> {
-    let service = service.ok_or(WireError::Impossible("missing service"))?;
+    let service = service.ok_or(WireError::InvalidValue("missing service"))?;
     let namespace = NamespaceId::new(&service.namespace);
     Ok(ServiceKey::new(&namespace, &service.group, &service.name))
 }
@@ -298,7 +298,7 @@ fn stamp_to_wire((service, stamp): &(ServiceKey, Stamp)) -> pb::ServiceStamp {
 }
 
 fn endpoint_from_wire(ip: &str, port: u32, cluster: &str) -> Result<Endpoint, WireError> {
-    let port = u16::try_from(port).map_err(|_| WireError::Impossible("port above 65535"))?;
+    let port = u16::try_from(port).map_err(|_| WireError::InvalidValue("port above 65535"))?;
     Ok(Endpoint::new_without_defaults(ip, port, cluster))
 }
 
@@ -333,10 +333,10 @@ fn delta_to_wire(delta: &Delta) -> pb::Delta {
             .map(|(stamp, _)| stamp.0)
             .unwrap_or_default(),
         written: delta.written.as_ref().map(|(_, body)| match body {
-            Body::Live { instance, healthy } => {
+            RecordBody::Live { instance, healthy } => {
                 pb::delta::Written::Live(instance_with_health_to_wire(instance, *healthy))
             }
-            Body::Tombstone { keep_ms } => pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms }),
+            RecordBody::Tombstone { keep_ms } => pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms }),
         }),
     }
 }
@@ -373,14 +373,14 @@ fn record_key_from_wire(name: pb::RecordName) -> Result<RecordKey, WireError> {
 /// Returns the connection ID; empty for a record that is kept alive by heartbeats.
 fn owner_to_wire(owner: &Owner) -> String {
     match owner {
-        Owner::Beats => String::new(),
+        Owner::Heartbeats => String::new(),
         Owner::Connection(id) => id.to_string(),
     }
 }
 
 fn owner_from_wire(connection: &str) -> Owner {
     match connection {
-        "" => Owner::Beats,
+        "" => Owner::Heartbeats,
         id => Owner::Connection(id.into()),
     }
 }
@@ -392,13 +392,13 @@ fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta)
         Some(pb::delta::Written::Live(live)) => {
             let (instance, healthy) = instance_with_health_from_wire(live)?;
             let instance = Arc::new(instance);
-            Some(Body::Live { instance, healthy })
+            Some(RecordBody::Live { instance, healthy })
         }
         Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
-            if owner != Owner::Beats {
-                return Err(WireError::Impossible("a tombstone must not be owned by a connection"));
+            if owner != Owner::Heartbeats {
+                return Err(WireError::InvalidValue("a tombstone must not be owned by a connection"));
             }
-            Some(Body::Tombstone { keep_ms })
+            Some(RecordBody::Tombstone { keep_ms })
         }
     };
     Ok(Delta {
@@ -427,7 +427,7 @@ fn instance_to_wire(instance: &Instance) -> pb::Instance {
 
 fn instance_from_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     if !instance.weight.is_finite() {
-        return Err(WireError::Impossible("instance weight is not a finite number"));
+        return Err(WireError::InvalidValue("instance weight is not a finite number"));
     }
     let pairs = instance.metadata.into_iter();
     Ok(Instance {
@@ -445,7 +445,7 @@ fn instance_with_health_to_wire(instance: &Instance, healthy: bool) -> pb::Live 
 }
 
 fn instance_with_health_from_wire(live: pb::Live) -> Result<(Instance, bool), WireError> {
-    let instance = live.instance.ok_or(WireError::Impossible("missing instance"))?;
+    let instance = live.instance.ok_or(WireError::InvalidValue("missing instance"))?;
     Ok((instance_from_wire(instance)?, !live.unhealthy))
 }
 
@@ -456,7 +456,7 @@ fn operation_to_wire(operation: &InstanceOperation) -> pb::Act {
         ip: (&*operation.endpoint.ip).into(),
         port: operation.endpoint.port.into(),
         cluster: (&*operation.endpoint.cluster).into(),
-        what: Some(match &operation.what {
+        what: Some(match &operation.kind {
             OperationKind::Register { instance, healthy } => {
                 Wire::Register(instance_with_health_to_wire(instance, *healthy))
             }
@@ -471,7 +471,7 @@ fn operation_to_wire(operation: &InstanceOperation) -> pb::Act {
 
 fn operation_from_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, WireError> {
     use pb::act::What as Wire;
-    let what = match operation.what {
+    let kind = match operation.what {
         None => return Ok(None),
         Some(Wire::Register(live)) => {
             let (instance, healthy) = instance_with_health_from_wire(live)?;
@@ -489,20 +489,20 @@ fn operation_from_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, 
     Ok(Some(InstanceOperation {
         service: service_from_wire(operation.service)?,
         endpoint: endpoint_from_wire(&operation.ip, operation.port, &operation.cluster)?,
-        what,
+        kind,
     }))
 }
 
-fn reply_to_wire(Reply { id: _, done, record }: &Reply) -> pb::Done {
+fn reply_to_wire(Reply { id: _, result, record }: &Reply) -> pb::Done {
     use pb::Outcome as Wire;
-    let (outcome, interval_ms) = match done {
-        OperationResult::Yes => (Wire::Yes, 0),
+    let (outcome, interval_ms) = match result {
+        OperationResult::Success => (Wire::Yes, 0),
         OperationResult::Beat { interval_ms } => (Wire::Beat, *interval_ms),
         OperationResult::UnknownBeat => (Wire::UnknownBeat, 0),
         OperationResult::WrongKind(Kind::Ephemeral) => (Wire::HoldsEphemeral, 0),
         OperationResult::WrongKind(Kind::Persistent) => (Wire::HoldsPersistent, 0),
         OperationResult::Full => (Wire::Full, 0),
-        OperationResult::NotHere => (Wire::NotHere, 0),
+        OperationResult::NotExecuted => (Wire::NotHere, 0),
     };
     let group = |delta| deltas_to_wire(std::slice::from_ref(delta)).pop();
     pb::Done {
@@ -516,7 +516,7 @@ fn reply_to_wire(Reply { id: _, done, record }: &Reply) -> pb::Done {
 fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
     use pb::Outcome as Wire;
     let outcome = match done.outcome() {
-        Wire::Yes => OperationResult::Yes,
+        Wire::Yes => OperationResult::Success,
         Wire::Beat => OperationResult::Beat {
             interval_ms: done.interval_ms,
         },
@@ -525,7 +525,7 @@ fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
         Wire::HoldsPersistent => OperationResult::WrongKind(Kind::Persistent),
         Wire::Full => OperationResult::Full,
         // Results of newer versions are treated as "not executed", so that the sender executes the operation itself.
-        Wire::NotHere | Wire::Unknown => OperationResult::NotHere,
+        Wire::NotHere | Wire::Unknown => OperationResult::NotExecuted,
     };
     let record = match done.word {
         None => None,
@@ -536,7 +536,7 @@ fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
     };
     Ok(Reply {
         id,
-        done: outcome,
+        result: outcome,
         record,
     })
 }

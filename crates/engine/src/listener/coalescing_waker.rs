@@ -110,7 +110,7 @@ mod tests {
     fn no_event_is_missed() {
         const EVENTS: usize = 200_000;
         let (own, events) = (CoalescingWaker::new(), Arc::new(AtomicUsize::new(0)));
-        let task = Waker::from(Arc::new(Unpark(std::thread::current())));
+        let task = Waker::from(Arc::new(UnparkWaker(std::thread::current())));
         let sender = std::thread::spawn({
             let (waker, events) = (Waker::from(own.clone()), events.clone());
             move || {
@@ -137,9 +137,9 @@ mod tests {
         sender.join().unwrap();
     }
 
-    struct Unpark(std::thread::Thread);
+    struct UnparkWaker(std::thread::Thread);
 
-    impl Wake for Unpark {
+    impl Wake for UnparkWaker {
         fn wake(self: Arc<Self>) {
             self.0.unpark();
         }

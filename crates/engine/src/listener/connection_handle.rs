@@ -36,8 +36,8 @@ pub struct ConnectionHandle {
     /// Time at which the connection was accepted, as Unix time in milliseconds.
     pub since_ms: i64,
     /// The accept time on the monotonic clock, for deadlines.
-    began: Instant,
-    orders: AtomicU32,
+    started: Instant,
+    commands: AtomicU32,
     /// Wakes the connection's task, which executes the commands.
     waker: Mutex<Option<Waker>>,
     /// Whether the socket's send buffer is full: a write was incomplete, and no write has made progress since.
@@ -49,22 +49,22 @@ pub struct ConnectionHandle {
     /// Identifies the TLS session, if the connection uses TLS.
     channel: OnceLock<ChannelBinding>,
     /// Whether the remote side uses TLS without the required client certificate. Only nodes may do that.
-    lacks_certificate: AtomicBool,
+    is_missing_certificate: AtomicBool,
     /// Whether received data is acknowledged immediately, see [`ConnectionHandle::enable_quick_ack`].
-    prompt: AtomicBool,
+    quick_ack: AtomicBool,
 }
 
 /// A command for a connection's task. Commands are idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectionCommand {
     /// Disconnect if this is a client; peers stay connected.
-    ClientsGo = 1,
+    DisconnectClients = 1,
     /// Disconnect, whether the remote side is a client or a peer.
-    AllGo = 2,
+    DisconnectAll = 2,
     /// Disconnect soon, for this connection only.
-    HangUp = 4,
+    Disconnect = 4,
     /// The authentication state of the connection has changed.
-    LookAtStanding = 8,
+    CheckAuthState = 8,
 }
 
 impl ConnectionHandle {
@@ -74,15 +74,15 @@ impl ConnectionHandle {
             remote,
             local,
             since_ms: clock::wall_ms(),
-            began: clock::now(),
-            orders: AtomicU32::new(0),
+            started: clock::now(),
+            commands: AtomicU32::new(0),
             waker: Mutex::new(None),
             blocked: AtomicBool::new(false),
             blocked_since_ms: AtomicU64::new(0),
             unblocked: Notify::new(),
             channel: OnceLock::new(),
-            lacks_certificate: AtomicBool::new(false),
-            prompt: AtomicBool::new(false),
+            is_missing_certificate: AtomicBool::new(false),
+            quick_ack: AtomicBool::new(false),
         }
     }
 
@@ -92,7 +92,7 @@ impl ConnectionHandle {
     /// after the first was acknowledged. The server cannot respond to half a request, and would by default delay the
     /// acknowledgement by 40 ms.
     pub fn enable_quick_ack(&self) {
-        self.prompt.store(true, Ordering::Relaxed);
+        self.quick_ack.store(true, Ordering::Relaxed);
     }
 
     /// Channel binding that ties authentication to the TLS session; `None` without TLS.
@@ -102,17 +102,17 @@ impl ConnectionHandle {
 
     /// Returns whether only nodes may use the connection, because the required client certificate is missing.
     pub(super) fn is_missing_certificate(&self) -> bool {
-        self.lacks_certificate.load(Ordering::Relaxed)
+        self.is_missing_certificate.load(Ordering::Relaxed)
     }
 
     /// Disconnects: new requests are rejected, and the connection is closed after one second.
     pub fn disconnect(&self) {
-        self.send_command(ConnectionCommand::HangUp);
+        self.send_command(ConnectionCommand::Disconnect);
     }
 
     /// Milliseconds since the connection was accepted.
     pub fn age_ms(&self) -> u64 {
-        let age = clock::now().saturating_duration_since(self.began);
+        let age = clock::now().saturating_duration_since(self.started);
         u64::try_from(age.as_millis()).unwrap_or(u64::MAX)
     }
 
@@ -145,7 +145,7 @@ impl ConnectionHandle {
     }
 
     pub(super) fn send_command(&self, order: ConnectionCommand) {
-        self.orders.fetch_or(order as u32, Ordering::AcqRel);
+        self.commands.fetch_or(order as u32, Ordering::AcqRel);
         let waker = self.waker.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some(waker) = waker {
             waker.wake();
@@ -160,10 +160,10 @@ impl ConnectionHandle {
     /// Returns and clears the pending commands.
     pub(super) fn take_commands(&self) -> ConnectionCommands {
         // Usually no command is pending, and a load is cheaper than a swap.
-        if self.orders.load(Ordering::Acquire) == 0 {
+        if self.commands.load(Ordering::Acquire) == 0 {
             return ConnectionCommands(0);
         }
-        ConnectionCommands(self.orders.swap(0, Ordering::AcqRel))
+        ConnectionCommands(self.commands.swap(0, Ordering::AcqRel))
     }
 
     fn record_write(&self, some: bool) {
@@ -192,14 +192,14 @@ impl ConnectionCommands {
 #[derive(Debug)]
 pub(super) struct ConnectionStream {
     pub(super) kind: ConnectionStreamKind,
-    pub(super) line: Arc<ConnectionHandle>,
+    pub(super) connection: Arc<ConnectionHandle>,
 }
 
 /// The transport below HTTP/2.
 #[derive(Debug)]
 pub enum ConnectionStreamKind {
     /// A connection without TLS, or one whose first bytes have not been read.
-    Clear(TcpStream),
+    Plaintext(TcpStream),
     /// A connection with TLS.
     Tls(Box<TlsStream<TcpStream>>),
     /// An in-memory connection. Tests in virtual time need it, because real sockets would interfere with them.
@@ -213,17 +213,17 @@ impl ConnectionStream {
     /// # Errors
     /// The connection cannot be used.
     pub(super) async fn prepare(self, tls: Option<&Tls>) -> io::Result<ConnectionStream> {
-        let ConnectionStream { kind, line } = self;
+        let ConnectionStream { kind, connection } = self;
         let kind = match kind {
-            ConnectionStreamKind::Clear(stream) => prepare_socket(stream, tls, &line).await?,
+            ConnectionStreamKind::Plaintext(stream) => prepare_socket(stream, tls, &connection).await?,
             other => other,
         };
         if let ConnectionStreamKind::Tls(stream) = &kind
             && let Some(channel) = binding(stream.get_ref().1)
         {
-            let _first = line.channel.set(channel);
+            let _first = connection.channel.set(channel);
         }
-        Ok(ConnectionStream { kind, line })
+        Ok(ConnectionStream { kind, connection })
     }
 
     /// Makes the OS acknowledge the received data immediately. The OS reverts to delayed acknowledgements after each
@@ -236,7 +236,7 @@ impl ConnectionStream {
 
     fn as_io(self: Pin<&mut Self>) -> Pin<&mut dyn AsyncByteStream> {
         match &mut self.get_mut().kind {
-            ConnectionStreamKind::Clear(stream) => Pin::new(stream),
+            ConnectionStreamKind::Plaintext(stream) => Pin::new(stream),
             ConnectionStreamKind::Tls(stream) => Pin::new(stream),
             ConnectionStreamKind::Memory(stream) => Pin::new(stream),
         }
@@ -250,11 +250,11 @@ async fn prepare_socket(
 ) -> io::Result<ConnectionStreamKind> {
     // Frames are always written completely, so waiting for more data would only add latency.
     stream.set_nodelay(true)?;
-    SockRef::from(&stream).set_tcp_keepalive(&keepalive())?;
+    SockRef::from(&stream).set_tcp_keepalive(&tcp_keepalive_settings())?;
     let mut first = [0];
     // If the connection is closed, nothing can be peeked, and the HTTP/2 library reports the error.
     if stream.peek(&mut first).await? == 0 || first != [TLS_HANDSHAKE_BYTE] {
-        return Ok(ConnectionStreamKind::Clear(stream));
+        return Ok(ConnectionStreamKind::Plaintext(stream));
     }
     // In a connection storm, clients time out while they wait in the backlog. Handshakes with them would make the next
     // clients time out too.
@@ -268,14 +268,14 @@ async fn prepare_socket(
         ));
     };
     let accepted = tls.accept_node_or_client(stream).await?;
-    line.lacks_certificate
+    line.is_missing_certificate
         .store(!accepted.is_for_clients, Ordering::Relaxed);
     Ok(ConnectionStreamKind::Tls(Box::new(accepted.stream)))
 }
 
 /// TCP keepalive, which detects a failed host: the first probe after 30 s of inactivity, then one every 10 s, up to the
 /// system's default count.
-fn keepalive() -> TcpKeepalive {
+fn tcp_keepalive_settings() -> TcpKeepalive {
     TcpKeepalive::new()
         .with_time(Duration::from_secs(30))
         .with_interval(Duration::from_secs(10))
@@ -289,7 +289,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncByteStream for T {}
 impl ConnectionStreamKind {
     fn socket(&self) -> Option<SockRef<'_>> {
         match self {
-            ConnectionStreamKind::Clear(stream) => Some(stream.into()),
+            ConnectionStreamKind::Plaintext(stream) => Some(stream.into()),
             ConnectionStreamKind::Tls(stream) => Some(stream.get_ref().0.into()),
             ConnectionStreamKind::Memory(_) => None,
         }
@@ -303,7 +303,7 @@ impl AsyncRead for ConnectionStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let read = self.as_mut().as_io().poll_read(cx, buffer);
-        if self.line.prompt.load(Ordering::Relaxed) && read.is_ready() {
+        if self.connection.quick_ack.load(Ordering::Relaxed) && read.is_ready() {
             self.send_quick_ack();
         }
         read
@@ -313,7 +313,7 @@ impl AsyncRead for ConnectionStream {
 impl AsyncWrite for ConnectionStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let wrote = self.as_mut().as_io().poll_write(cx, bytes);
-        self.line.record_write(wrote.is_ready());
+        self.connection.record_write(wrote.is_ready());
         wrote
     }
 
@@ -323,13 +323,13 @@ impl AsyncWrite for ConnectionStream {
         pieces: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let wrote = self.as_mut().as_io().poll_write_vectored(cx, pieces);
-        self.line.record_write(wrote.is_ready());
+        self.connection.record_write(wrote.is_ready());
         wrote
     }
 
     fn is_write_vectored(&self) -> bool {
         match &self.kind {
-            ConnectionStreamKind::Clear(stream) => stream.is_write_vectored(),
+            ConnectionStreamKind::Plaintext(stream) => stream.is_write_vectored(),
             ConnectionStreamKind::Tls(stream) => stream.is_write_vectored(),
             ConnectionStreamKind::Memory(stream) => stream.is_write_vectored(),
         }
@@ -359,10 +359,10 @@ mod tests {
         let (stream, remote) = listener.accept().await.unwrap();
         SockRef::from(&stream).set_tcp_quickack(false).unwrap();
         let line = Arc::new(ConnectionHandle::new(1, remote, remote));
-        let kind = ConnectionStreamKind::Clear(stream);
+        let kind = ConnectionStreamKind::Plaintext(stream);
         let mut ours = ConnectionStream {
             kind,
-            line: line.clone(),
+            connection: line.clone(),
         };
         let is_prompt = |wire: &ConnectionStream| wire.kind.socket().unwrap().tcp_quickack().unwrap();
         let mut byte = [0];

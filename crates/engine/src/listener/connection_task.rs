@@ -21,13 +21,13 @@ use tracing::debug;
 use super::coalescing_waker::CoalescingWaker;
 use super::connection_handle::{ConnectionCommand, ConnectionHandle, ConnectionStream};
 use super::{
-    ConnectionHandler, GrpcStatus, SERVER_STOPPING_STATUS, Server, TLS_REQUIRED, TOO_MANY_CONNECTIONS, reject,
+    ConnectionHandler, GrpcStatus, SERVER_STOPPING_STATUS, ListenerState, TLS_REQUIRED, TOO_MANY_CONNECTIONS, reject_with_status,
 };
 use crate::clock;
 use crate::cluster::{
     InboundConnection, PeerAuthState, PeerRequestExchange, WINDOW_BYTES as PEER_WINDOW_BYTES,
 };
-use crate::urgent::run_urgent;
+use crate::urgent::run_with_priority;
 
 /// The HTTP/2 connection.
 pub(super) type Http2Connection = h2::server::Connection<ConnectionStream, Bytes>;
@@ -45,11 +45,11 @@ const CERTIFICATE_REQUIRED: GrpcStatus = GrpcStatus {
 
 /// Completes when the connection has ended. Dropping it closes the connection.
 pub(super) struct ConnectionTask {
-    server: Arc<Server>,
-    line: Arc<ConnectionHandle>,
+    server: Arc<ListenerState>,
+    connection: Arc<ConnectionHandle>,
     http: Http2Connection,
     /// The waker passed to everything that this task polls.
-    own: Arc<CoalescingWaker>,
+    waker: Arc<CoalescingWaker>,
     /// Counts the requests being handled: each holds a clone. A semaphore would need a lock twice per request.
     tasks: Arc<()>,
     /// Whether only peers may use this connection, because it uses a slot reserved for peers or clients are
@@ -58,54 +58,54 @@ pub(super) struct ConnectionTask {
     /// Whether the connection exceeds the client connection limit and this was not counted yet.
     beyond_limit: bool,
     /// Whether only peers may use this connection, because it is plaintext and clients must use TLS.
-    pub(super) kept_out: bool,
+    pub(super) is_missing_tls: bool,
     /// Whether the connection has received a request.
-    has_asked: bool,
+    has_request: bool,
     draining: bool,
     /// Time at which the connection is closed, unless [`ConnectionTask::may_stay_open`].
     deadline: Option<Pin<Box<Sleep>>>,
-    visit: Option<Arc<InboundConnection>>,
-    standing: Option<watch::Receiver<PeerAuthState>>,
+    inbound: Option<Arc<InboundConnection>>,
+    auth_state: Option<watch::Receiver<PeerAuthState>>,
     is_peer: bool,
-    guest: Option<Arc<dyn ConnectionHandler>>,
+    handler: Option<Arc<dyn ConnectionHandler>>,
 }
 
 impl ConnectionTask {
     pub(super) fn new(
-        server: Arc<Server>,
-        line: Arc<ConnectionHandle>,
+        server: Arc<ListenerState>,
+        connection: Arc<ConnectionHandle>,
         http: Http2Connection,
         reserved: bool,
     ) -> ConnectionTask {
-        let visit = server
-            .door
+        let inbound = server
+            .peer_server
             .as_ref()
-            .map(|test_server| test_server.register_connection(line.remote));
-        if let (Some(visit), Some(channel)) = (&visit, line.channel_binding()) {
-            visit.set_tls_binding(channel);
+            .map(|peer_server| peer_server.register_connection(connection.remote));
+        if let (Some(inbound), Some(channel)) = (&inbound, connection.channel_binding()) {
+            inbound.set_tls_binding(channel);
         }
         let mut task = ConnectionTask {
             server,
-            line,
+            connection,
             http,
-            own: CoalescingWaker::new(),
+            waker: CoalescingWaker::new(),
             tasks: Arc::new(()),
             reserved,
             beyond_limit: reserved,
-            kept_out: false,
-            has_asked: false,
+            is_missing_tls: false,
+            has_request: false,
             draining: false,
             deadline: None,
-            visit,
-            standing: None,
+            inbound,
+            auth_state: None,
             is_peer: false,
-            guest: None,
+            handler: None,
         };
-        task.line.register_waker(&Waker::from(task.own.clone()));
+        task.connection.register_waker(&Waker::from(task.waker.clone()));
         task.set_close_deadline(if reserved {
-            task.server.limits.proof_within
+            task.server.limits.peer_auth_timeout
         } else {
-            task.server.limits.first_request_within
+            task.server.limits.first_request_timeout
         });
         task
     }
@@ -118,7 +118,7 @@ impl ConnectionTask {
             polled => polled.map(|()| false),
         });
         if is_peer.await {
-            run_urgent(self).await;
+            run_with_priority(self).await;
         }
     }
 
@@ -128,22 +128,22 @@ impl ConnectionTask {
 
     /// Executes the commands sent by other tasks.
     fn execute_commands(&mut self) {
-        let orders = self.line.take_commands();
-        if orders.contains(ConnectionCommand::LookAtStanding) {
+        let orders = self.connection.take_commands();
+        if orders.contains(ConnectionCommand::CheckAuthState) {
             self.poll_auth_state();
         }
-        if orders.contains(ConnectionCommand::AllGo) {
-            self.drain(self.server.limits.drain_within);
+        if orders.contains(ConnectionCommand::DisconnectAll) {
+            self.drain(self.server.limits.drain_timeout);
         }
-        if orders.contains(ConnectionCommand::ClientsGo) && !self.is_peer {
+        if orders.contains(ConnectionCommand::DisconnectClients) && !self.is_peer {
             self.reserved = true;
-            if self.guest.is_some() {
-                self.drain(self.server.limits.drain_within);
+            if self.handler.is_some() {
+                self.drain(self.server.limits.drain_timeout);
             } else if self.deadline.is_none() {
-                self.set_close_deadline(self.server.limits.proof_within);
+                self.set_close_deadline(self.server.limits.peer_auth_timeout);
             }
         }
-        if orders.contains(ConnectionCommand::HangUp) {
+        if orders.contains(ConnectionCommand::Disconnect) {
             self.draining = false;
             self.drain(DISCONNECT_GRACE_PERIOD);
         }
@@ -155,28 +155,28 @@ impl ConnectionTask {
             self.draining = true;
             self.set_close_deadline(within);
             self.http.graceful_shutdown();
-            if let Some(guest) = &self.guest {
+            if let Some(guest) = &self.handler {
                 guest.on_closing();
             }
         }
     }
 
     fn poll_auth_state(&mut self) {
-        let Some(standing) = &mut self.standing else {
+        let Some(standing) = &mut self.auth_state else {
             return;
         };
         let standing = standing.borrow_and_update().clone();
         match standing {
-            PeerAuthState::Stranger => {}
-            PeerAuthState::Proven(_) if self.is_peer => {}
-            PeerAuthState::Proven(_) => {
+            PeerAuthState::Unauthenticated => {}
+            PeerAuthState::Authenticated(_) if self.is_peer => {}
+            PeerAuthState::Authenticated(_) => {
                 self.is_peer = true;
                 self.server.metrics.peers.fetch_add(1, Ordering::Relaxed);
                 self.reserved = false;
                 if !self.draining {
                     self.deadline = None;
                 }
-                if let (Some(visit), Some(pings)) = (&self.visit, self.http.ping_pong()) {
+                if let (Some(visit), Some(pings)) = (&self.inbound, self.http.ping_pong()) {
                     visit.attach_pings(pings);
                 }
                 self.http.set_target_window_size(PEER_WINDOW_BYTES);
@@ -184,24 +184,24 @@ impl ConnectionTask {
                     debug!("failed to increase the flow control window of a peer: {error}");
                 }
             }
-            PeerAuthState::Failed => self.drain(self.server.limits.drain_within),
+            PeerAuthState::Failed => self.drain(self.server.limits.drain_timeout),
         }
     }
 
     fn dispatch(&mut self, cx: &mut Context<'_>, exchange: PeerRequestExchange) {
-        if !self.has_asked {
-            self.has_asked = true;
+        if !self.has_request {
+            self.has_request = true;
             if !self.reserved && !self.draining {
-                self.set_close_deadline(self.server.limits.registered_within);
+                self.set_close_deadline(self.server.limits.registration_timeout);
             }
         }
         if Arc::strong_count(&self.tasks) > self.server.limits.streams_max as usize {
-            self.server.metrics.overrun.fetch_add(1, Ordering::Relaxed);
+            self.server.metrics.rejected_requests.fetch_add(1, Ordering::Relaxed);
             let (_, mut respond) = exchange;
             respond.send_reset(h2::Reason::REFUSED_STREAM);
             return;
         }
-        let routed = match &self.visit {
+        let routed = match &self.inbound {
             Some(visit) => visit.route(exchange),
             None => Err(Box::new(exchange)),
         };
@@ -215,28 +215,28 @@ impl ConnectionTask {
                 }));
             }
             Err(exchange) if self.reserved => self.reject_on_reserved_connection(exchange.1),
-            Err(exchange) if self.kept_out && !self.is_peer => {
-                reject(exchange.1, TLS_REQUIRED);
+            Err(exchange) if self.is_missing_tls && !self.is_peer => {
+                reject_with_status(exchange.1, TLS_REQUIRED);
                 if !self.draining {
-                    self.server.metrics.kept_out.fetch_add(1, Ordering::Relaxed);
+                    self.server.metrics.rejected_plaintext.fetch_add(1, Ordering::Relaxed);
                 }
-                let why = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
-                self.server.log_violation(self.line.remote, "was rejected", &why);
+                let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
+                self.server.log_violation(self.connection.remote, "was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
-            Err(exchange) if self.line.is_missing_certificate() && !self.is_peer => {
-                reject(exchange.1, CERTIFICATE_REQUIRED);
+            Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
+                reject_with_status(exchange.1, CERTIFICATE_REQUIRED);
                 if !self.draining {
-                    self.server.metrics.uncertified.fetch_add(1, Ordering::Relaxed);
+                    self.server.metrics.rejected_without_certificate.fetch_add(1, Ordering::Relaxed);
                 }
-                let why = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
-                self.server.log_violation(self.line.remote, "was rejected", &why);
+                let reason = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
+                self.server.log_violation(self.connection.remote, "was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {
-                let guest = match &self.guest {
+                let guest = match &self.handler {
                     Some(guest) => guest,
-                    None => self.guest.insert(self.server.other.clone().open(&self.line)),
+                    None => self.handler.insert(self.server.client_handler.clone().open(&self.connection)),
                 };
                 let mut work = guest.clone().handle(*exchange);
                 if work.as_mut().poll(cx).is_pending() {
@@ -252,10 +252,10 @@ impl ConnectionTask {
     /// Rejects a client request on a connection that is reserved for peers.
     fn reject_on_reserved_connection(&mut self, respond: SendResponse<Bytes>) {
         if std::mem::take(&mut self.beyond_limit) {
-            self.server.reject_over_limit(self.line.remote);
+            self.server.reject_over_limit(self.connection.remote);
         }
         let is_stopping = self.server.clients.has_begun();
-        reject(
+        reject_with_status(
             respond,
             if is_stopping {
                 SERVER_STOPPING_STATUS
@@ -268,28 +268,28 @@ impl ConnectionTask {
     /// Returns whether the connection may stay open after its deadline: it belongs to a registered client or a peer, or
     /// a request is being handled. Without this check, a client that never registers could keep a connection forever.
     fn may_stay_open(&self) -> bool {
-        let is_guest = self.guest.as_ref().is_some_and(|guest| guest.is_registered());
+        let is_guest = self.handler.as_ref().is_some_and(|guest| guest.is_registered());
         let is_busy = Arc::strong_count(&self.tasks) > 1;
-        self.has_asked && !self.draining && !self.reserved && (is_guest || is_busy || self.is_peer)
+        self.has_request && !self.draining && !self.reserved && (is_guest || is_busy || self.is_peer)
     }
 
     /// Starts watching the authentication state, on the first peer protocol request. A separate task does this, so that
     /// client connections need not check it.
     fn watch_auth_state(&mut self) {
-        let Some(visit) = self.visit.as_ref().filter(|_| self.standing.is_none()) else {
+        let Some(visit) = self.inbound.as_ref().filter(|_| self.auth_state.is_none()) else {
             return;
         };
         let mut standing = visit.auth_state();
-        self.standing = Some(standing.clone());
-        let line = self.line.clone();
+        self.auth_state = Some(standing.clone());
+        let line = self.connection.clone();
         // The task exits when the connection is dropped, because the connection owns the channel's sender.
         drop(self.server.network.spawn(async move {
             while standing.changed().await.is_ok() {
-                line.send_command(ConnectionCommand::LookAtStanding);
+                line.send_command(ConnectionCommand::CheckAuthState);
             }
         }));
         // The state may have changed before the task began to wait.
-        self.line.send_command(ConnectionCommand::LookAtStanding);
+        self.connection.send_command(ConnectionCommand::CheckAuthState);
     }
 }
 
@@ -298,11 +298,11 @@ impl Future for ConnectionTask {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
-        this.own.begin_poll(cx.waker());
-        let waker = Waker::from(this.own.clone());
+        this.waker.begin_poll(cx.waker());
+        let waker = Waker::from(this.waker.clone());
         let own = &mut Context::from_waker(&waker);
         for _ in 0..REQUESTS_PER_POLL {
-            this.own.clear_wakeups();
+            this.waker.clear_wakeups();
             this.execute_commands();
             if let Some(deadline) = &mut this.deadline
                 && deadline.as_mut().poll(own).is_ready()
@@ -310,19 +310,19 @@ impl Future for ConnectionTask {
                 if !this.may_stay_open() {
                     return Poll::Ready(());
                 }
-                this.set_close_deadline(this.server.limits.registered_within);
+                this.set_close_deadline(this.server.limits.registration_timeout);
                 continue;
             }
             match this.http.poll_accept(own) {
-                Poll::Pending if this.own.try_park() => return Poll::Pending,
+                Poll::Pending if this.waker.try_park() => return Poll::Pending,
                 Poll::Pending => {}
                 Poll::Ready(Some(Ok(exchange))) => this.dispatch(own, exchange),
                 Poll::Ready(Some(Err(error))) => {
                     if error.is_io() {
-                        debug!(remote = %this.line.remote, "connection error: {error}");
+                        debug!(remote = %this.connection.remote, "connection error: {error}");
                     } else {
                         this.server.log_violation(
-                            this.line.remote,
+                            this.connection.remote,
                             "failed with an HTTP/2 protocol error",
                             &error,
                         );
@@ -332,7 +332,7 @@ impl Future for ConnectionTask {
                 Poll::Ready(None) => return Poll::Ready(()),
             }
         }
-        this.own.yield_now(cx.waker());
+        this.waker.yield_now(cx.waker());
         Poll::Pending
     }
 }
@@ -342,9 +342,9 @@ impl Drop for ConnectionTask {
         if self.is_peer {
             self.server.metrics.peers.fetch_sub(1, Ordering::Relaxed);
         } else if self.beyond_limit {
-            self.server.reject_over_limit(self.line.remote);
+            self.server.reject_over_limit(self.connection.remote);
         }
-        if let Some(guest) = &self.guest {
+        if let Some(guest) = &self.handler {
             guest.on_closed();
         }
     }

@@ -29,12 +29,12 @@ async fn peers_may_use_plaintext_when_clients_need_tls() {
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
         .with_required(true);
-    let server = TestListener::start_with_tls(Limits::default(), Arc::new(Unimplemented), Some(tls));
+    let server = TestListener::start_with_tls(Limits::default(), Arc::new(UnimplementedHandler), Some(tls));
     let mut client = server.connect().await;
     assert_eq!(request_grpc_status(&mut client, None).await, "7");
     let mut peer = server.connect_as_peer().await;
     let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
-    assert!(matches!(reply, CallReply::Refused(refused) if refused.why == CallRejectionReason::Unavailable));
+    assert!(matches!(reply, CallReply::Refused(refused) if refused.reason == CallRejectionReason::Unavailable));
 }
 
 #[tokio::test]
@@ -44,7 +44,7 @@ async fn only_peers_are_accepted_above_limit() {
         peer_reserve: 2,
         ..Limits::default()
     };
-    let server = TestListener::start(limits, Arc::new(Unimplemented));
+    let server = TestListener::start(limits, Arc::new(UnimplementedHandler));
     let mut first = server.connect().await;
     assert_eq!(request_grpc_status(&mut first, None).await, "12");
     let mut second = server.connect().await;
@@ -55,7 +55,7 @@ async fn only_peers_are_accepted_above_limit() {
     );
     let mut peer = server.connect_as_peer().await;
     let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
-    assert!(matches!(reply, CallReply::Refused(refused) if refused.why == CallRejectionReason::Unavailable));
+    assert!(matches!(reply, CallReply::Refused(refused) if refused.reason == CallRejectionReason::Unavailable));
     let mut turned_away = TcpStream::connect(server.address).await.unwrap();
     // The connection is closed without sending a byte; a reset is equivalent.
     assert_eq!(turned_away.read(&mut [0; 1]).await.unwrap_or(0), 0);
@@ -64,7 +64,7 @@ async fn only_peers_are_accepted_above_limit() {
         "12",
         "those that are there stay"
     );
-    let refused = server.metrics.turned_away.load(Ordering::Relaxed);
+    let refused = server.metrics.rejected_over_limit.load(Ordering::Relaxed);
     assert_eq!(refused, 2, "one in words, one without");
 }
 
@@ -73,10 +73,10 @@ async fn unauthenticated_reserve_connection_is_closed() {
     let limits = Limits {
         connections_max: 0,
         peer_reserve: 1,
-        proof_within: Duration::from_millis(1),
+        peer_auth_timeout: Duration::from_millis(1),
         ..Limits::default()
     };
-    let server = TestListener::start(limits, Arc::new(Unimplemented));
+    let server = TestListener::start(limits, Arc::new(UnimplementedHandler));
     let stream = TcpStream::connect(server.address).await.unwrap();
     let Ok((_send, connection)) = h2::client::handshake::<_>(stream).await else {
         return;
@@ -89,12 +89,12 @@ async fn unauthenticated_reserve_connection_is_closed() {
 async fn connection_without_requests_is_closed() {
     let short = Duration::from_millis(1);
     let limits = Limits {
-        preface_within: short,
-        first_request_within: short,
-        registered_within: short,
+        preface_timeout: short,
+        first_request_timeout: short,
+        registration_timeout: short,
         ..Limits::default()
     };
-    let server = TestListener::start(limits, Arc::new(Unimplemented));
+    let server = TestListener::start(limits, Arc::new(UnimplementedHandler));
     let mut mute = TcpStream::connect(server.address).await.unwrap();
     let end = timeout(TEST_TIMEOUT, mute.read_to_end(&mut Vec::new())).await;
     assert!(end.is_ok(), "it may stay");
@@ -112,7 +112,7 @@ impl Handler for UnregisteredClient {
 
 impl ConnectionHandler for UnregisteredClient {
     fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
-        reject(respond, UNIMPLEMENTED);
+        reject_with_status(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
 
@@ -124,7 +124,7 @@ impl ConnectionHandler for UnregisteredClient {
 #[tokio::test]
 async fn connection_that_never_registers_is_closed() {
     let limits = Limits {
-        registered_within: Duration::from_millis(1),
+        registration_timeout: Duration::from_millis(1),
         ..Limits::default()
     };
     let server = TestListener::start(limits, Arc::new(UnregisteredClient));
@@ -138,7 +138,7 @@ async fn connection_that_never_registers_is_closed() {
 
 #[tokio::test]
 async fn oversized_headers_reject_only_that_request() {
-    let server = TestListener::start(Limits::default(), Arc::new(Unimplemented));
+    let server = TestListener::start(Limits::default(), Arc::new(UnimplementedHandler));
     let mut send = server.connect().await;
     assert_eq!(
         request_grpc_status(&mut send, Some("a".repeat(40 << 10))).await,
@@ -162,9 +162,9 @@ async fn open_streams_finish_on_shutdown() {
         .unwrap()
         .send_request(request(None), true)
         .unwrap();
-    handler.asked.notified().await;
+    handler.request_received.notified().await;
     server.shutdown.begin();
-    handler.go_on.notify_one();
+    handler.resume.notify_one();
     assert_eq!(response.await.unwrap().headers()["grpc-status"], "12");
     drop(send);
     assert!(server.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
@@ -180,7 +180,7 @@ async fn open_streams_finish_on_shutdown() {
 async fn unfinished_streams_are_aborted_at_deadline() {
     let handler = Arc::new(BlockingHandler::default());
     let limits = Limits {
-        drain_within: Duration::from_millis(1),
+        drain_timeout: Duration::from_millis(1),
         ..Limits::default()
     };
     let server = TestListener::start(limits, handler.clone());
@@ -192,16 +192,16 @@ async fn unfinished_streams_are_aborted_at_deadline() {
         .unwrap()
         .send_request(request(None), true)
         .unwrap();
-    handler.asked.notified().await;
+    handler.request_received.notified().await;
     server.shutdown.begin();
     assert!(timeout(TEST_TIMEOUT, response).await.expect("cut").is_err());
-    handler.go_on.notify_one();
+    handler.resume.notify_one();
     assert!(server.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn port_in_use_error_includes_hint() {
-    let server = TestListener::start(Limits::default(), Arc::new(Unimplemented));
+    let server = TestListener::start(Limits::default(), Arc::new(UnimplementedHandler));
     let error = Listener::bind(server.address, Limits::default()).err().unwrap();
     let sentence = error.to_string();
     assert!(
@@ -213,7 +213,7 @@ async fn port_in_use_error_includes_hint() {
 /// A listener on a free port, with a peer protocol that uses the token "secret".
 struct TestListener {
     address: SocketAddr,
-    metrics: Arc<Grpc>,
+    metrics: Arc<GrpcMetrics>,
     shutdown: Shutdown,
     /// Stop signal for client connections.
     clients: Shutdown,
@@ -231,13 +231,13 @@ impl TestListener {
         let address = listener.local_address();
         let token = ClusterToken::new("secret");
         let server = PeerServer::new(
-            LocalIdentity::new(identity(1)),
+            LocalIdentity::new(test_identity(1)),
             token,
             Arc::new(NoopPeerService),
             None,
             shutdown.clone(),
         );
-        let metrics = Arc::new(Grpc::new(std::iter::empty()));
+        let metrics = Arc::new(GrpcMetrics::new(std::iter::empty()));
         listener.serve(
             Some(Arc::new(server)),
             handler,
@@ -261,7 +261,7 @@ impl TestListener {
     }
 
     async fn connect_as_peer(&self) -> PeerClient {
-        let credentials = Credentials::new(ClusterToken::new("secret"), CallerKind::Member, identity(2));
+        let credentials = Credentials::new(ClusterToken::new("secret"), CallerKind::Member, test_identity(2));
         let address = self.address.to_string();
         PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
             .await
@@ -269,7 +269,7 @@ impl TestListener {
     }
 }
 
-fn identity(id: u64) -> Identity {
+fn test_identity(id: u64) -> Identity {
     Identity {
         cluster_id: Some(ClusterId(1)),
         node_id: NodeId(id),
@@ -296,8 +296,8 @@ impl PeerService for NoopPeerService {
 /// A handler that responds only when the test releases it.
 #[derive(Default)]
 struct BlockingHandler {
-    asked: Arc<Notify>,
-    go_on: Arc<Notify>,
+    request_received: Arc<Notify>,
+    resume: Arc<Notify>,
     closed: Mutex<u32>,
 }
 
@@ -309,11 +309,11 @@ impl Handler for BlockingHandler {
 
 impl ConnectionHandler for BlockingHandler {
     fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
-        self.asked.notify_one();
-        let go_on = self.go_on.clone();
+        self.request_received.notify_one();
+        let go_on = self.resume.clone();
         Box::pin(async move {
             go_on.notified().await;
-            reject(respond, UNIMPLEMENTED);
+            reject_with_status(respond, UNIMPLEMENTED);
         })
     }
 

@@ -53,7 +53,7 @@ impl LocalNode {
         let lock = storage::Paths {
             root: directory.to_owned(),
         }
-        .lock();
+        .lock_file();
         match File::open(&lock).map(|file| file.try_lock_shared()) {
             Ok(Err(TryLockError::WouldBlock)) => {}
             Ok(Ok(())) => return LocalNode::Stopped,

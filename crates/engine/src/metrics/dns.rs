@@ -42,7 +42,7 @@ const OUTCOME_LABELS: [&str; 9] = [
 
 /// Counters of the DNS port.
 #[derive(Debug, Default)]
-pub struct Dns {
+pub struct DnsMetrics {
     udp: [AtomicU64; OUTCOME_LABELS.len()],
     tcp: [AtomicU64; OUTCOME_LABELS.len()],
     /// Open TCP connections.
@@ -51,7 +51,7 @@ pub struct Dns {
     pub evicted: AtomicU64,
 }
 
-impl Dns {
+impl DnsMetrics {
     /// Counts a DNS message received over UDP.
     pub fn count_udp(&self, outcome: DnsOutcome) {
         self.udp[outcome as usize].fetch_add(1, Relaxed);
@@ -63,10 +63,10 @@ impl Dns {
     }
 
     /// Writes the metrics. A node without a DNS port has no `counters`, and no time series.
-    pub fn render(counters: Option<&Dns>, page: &mut Page) {
+    pub fn render(counters: Option<&DnsMetrics>, page: &mut Page) {
         let Some(counters) = counters else {
             let families = [names::DNS_QUESTIONS, names::DNS_CONNECTIONS, names::DNS_EVICTED];
-            return families.iter().for_each(|family| page.header(family));
+            return families.iter().for_each(|family| page.add_header(family));
         };
         for (transport, counts) in [("udp", &counters.udp), ("tcp", &counters.tcp)] {
             for (result, count) in OUTCOME_LABELS.into_iter().zip(counts) {

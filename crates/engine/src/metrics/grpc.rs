@@ -9,9 +9,9 @@ use super::render::Page;
 
 /// Counters of the gRPC port.
 #[derive(Debug)]
-pub struct Grpc {
+pub struct GrpcMetrics {
     /// One element per known request type, then one for all unknown types.
-    requests: Box<[Request]>,
+    requests: Box<[RequestTypeMetrics]>,
     /// Connections accepted since the start.
     pub accepted: AtomicU64,
     /// Open connections, including those of peers and those that have not sent anything yet.
@@ -21,18 +21,18 @@ pub struct Grpc {
     /// Open connections of peers.
     pub peers: AtomicU64,
     /// Connections rejected because the connection limit was reached.
-    pub turned_away: AtomicU64,
+    pub rejected_over_limit: AtomicU64,
     /// Connections rejected because the client did not use TLS though the server requires it.
-    pub kept_out: AtomicU64,
+    pub rejected_plaintext: AtomicU64,
     /// Client connections closed because they used TLS without the required client certificate.
-    pub uncertified: AtomicU64,
+    pub rejected_without_certificate: AtomicU64,
     /// Connections closed because the client did not use HTTP/2 (or a TLS version that this node supports),
     /// or timed out before sending the HTTP/2 preface.
     pub not_http2: AtomicU64,
     /// Connections that could not be accepted because of an OS error.
     pub accept_errors: AtomicU64,
     /// Requests rejected because of a concurrency or memory limit.
-    pub overrun: AtomicU64,
+    pub rejected_requests: AtomicU64,
     /// Requests and stream messages that could not be parsed.
     pub malformed: AtomicU64,
     /// Clients registered since the start.
@@ -44,7 +44,7 @@ pub struct Grpc {
     /// Panics in request handlers.
     pub panics: AtomicU64,
     /// Pushes by outcome.
-    pub pushes: Pushes,
+    pub pushes: PushOutcomeCounters,
     /// Liveness checks sent to idle clients.
     pub detections: AtomicU64,
     /// Connections closed because the client did not respond to a liveness check, or stopped reading.
@@ -54,7 +54,7 @@ pub struct Grpc {
 }
 
 #[derive(Debug, Default)]
-struct Request {
+struct RequestTypeMetrics {
     name: &'static str,
     succeeded: AtomicU64,
     failed: AtomicU64,
@@ -63,7 +63,7 @@ struct Request {
 
 /// Pushes by outcome.
 #[derive(Debug, Default)]
-pub struct Pushes {
+pub struct PushOutcomeCounters {
     /// Pushes passed to a connection for sending.
     pub sent: AtomicU64,
     /// Pushes acknowledged with success.
@@ -71,16 +71,16 @@ pub struct Pushes {
     /// Pushes acknowledged with an error.
     pub refused: AtomicU64,
     /// Pushes not acknowledged in time.
-    pub late: AtomicU64,
+    pub timed_out: AtomicU64,
     /// Pushes not sent because the client is not reading.
     pub busy: AtomicU64,
     /// Pushes resent, after a failure or because the client has not read the change.
     pub retried: AtomicU64,
     /// Pushes abandoned after the last attempt.
-    pub given_up: AtomicU64,
+    pub abandoned: AtomicU64,
 }
 
-impl Grpc {
+impl GrpcMetrics {
     /// Number of requests completed since the start.
     pub fn total_requests(&self) -> u64 {
         let of_each = self.requests.iter();
@@ -88,30 +88,30 @@ impl Grpc {
         counts.sum()
     }
 
-    /// Creates counters for these request types. [`Grpc::record_request`] takes an index into this list.
-    pub fn new(types: impl Iterator<Item = &'static str>) -> Grpc {
-        let request = |name| Request {
+    /// Creates counters for these request types. [`GrpcMetrics::record_request`] takes an index into this list.
+    pub fn new(types: impl Iterator<Item = &'static str>) -> GrpcMetrics {
+        let request = |name| RequestTypeMetrics {
             name,
-            ..Request::default()
+            ..RequestTypeMetrics::default()
         };
-        Grpc {
+        GrpcMetrics {
             requests: types.chain(std::iter::once("other")).map(request).collect(),
             accepted: AtomicU64::new(0),
             open: AtomicU64::new(0),
             registered: AtomicU64::new(0),
             peers: AtomicU64::new(0),
-            turned_away: AtomicU64::new(0),
-            kept_out: AtomicU64::new(0),
-            uncertified: AtomicU64::new(0),
+            rejected_over_limit: AtomicU64::new(0),
+            rejected_plaintext: AtomicU64::new(0),
+            rejected_without_certificate: AtomicU64::new(0),
             not_http2: AtomicU64::new(0),
             accept_errors: AtomicU64::new(0),
-            overrun: AtomicU64::new(0),
+            rejected_requests: AtomicU64::new(0),
             malformed: AtomicU64::new(0),
             setups: AtomicU64::new(0),
             setups_refused: AtomicU64::new(0),
             in_flight: AtomicU64::new(0),
             panics: AtomicU64::new(0),
-            pushes: Pushes::default(),
+            pushes: PushOutcomeCounters::default(),
             detections: AtomicU64::new(0),
             detection_closes: AtomicU64::new(0),
             resets: AtomicU64::new(0),
@@ -141,9 +141,9 @@ impl Grpc {
         })
     }
 
-    fn used_request_types(&self) -> impl Iterator<Item = &Request> {
+    fn used_request_types(&self) -> impl Iterator<Item = &RequestTypeMetrics> {
         // The first type is always listed, so that these metrics exist from the start.
-        let is_used = |(at, request): &(usize, &Request)| {
+        let is_used = |(at, request): &(usize, &RequestTypeMetrics)| {
             *at == 0 || request.succeeded.load(Relaxed) + request.failed.load(Relaxed) > 0
         };
         let requests = self.requests.iter().enumerate().filter(is_used);
@@ -154,7 +154,7 @@ impl Grpc {
     pub fn render_as_nacos(&self, page: &mut Page) {
         for request in self.used_request_types() {
             let labels = [("requestClass", request.name)];
-            page.summary(&names::NACOS_GRPC, &labels, &request.duration.read());
+            page.add_summary(&names::NACOS_GRPC, &labels, &request.duration.read());
         }
     }
 
@@ -169,7 +169,7 @@ impl Grpc {
         }
         for request in self.used_request_types() {
             let labels = [("type", request.name)];
-            page.histogram(&names::GRPC_DURATION, &labels, &request.duration.read());
+            page.add_histogram(&names::GRPC_DURATION, &labels, &request.duration.read());
         }
         page.add_integer(&names::GRPC_IN_FLIGHT, &[], load(&self.in_flight));
         let (open, registered, peers) = (load(&self.open), load(&self.registered), load(&self.peers));
@@ -178,16 +178,16 @@ impl Grpc {
             page.add_integer(&names::GRPC_CONNECTIONS, &[("kind", kind)], count);
         }
         page.add_integer(&names::GRPC_ACCEPTED, &[], load(&self.accepted));
-        for (count, why) in [
-            (&self.turned_away, "too_many"),
+        for (count, reason) in [
+            (&self.rejected_over_limit, "too_many"),
             (&self.not_http2, "not_http2"),
-            (&self.kept_out, "clear_text"),
-            (&self.uncertified, "no_certificate"),
+            (&self.rejected_plaintext, "clear_text"),
+            (&self.rejected_without_certificate, "no_certificate"),
         ] {
-            page.add_integer(&names::GRPC_CONNECTIONS_REFUSED, &[("reason", why)], load(count));
+            page.add_integer(&names::GRPC_CONNECTIONS_REFUSED, &[("reason", reason)], load(count));
         }
         page.add_integer(&names::GRPC_ACCEPT_ERRORS, &[], load(&self.accept_errors));
-        page.add_integer(&names::GRPC_OVERRUN, &[], load(&self.overrun));
+        page.add_integer(&names::GRPC_OVERRUN, &[], load(&self.rejected_requests));
         page.add_integer(&names::GRPC_MALFORMED, &[], load(&self.malformed));
         for (count, result) in [(&self.setups, "registered"), (&self.setups_refused, "refused")] {
             page.add_integer(&names::GRPC_SETUPS, &[("result", result)], load(count));
@@ -198,14 +198,14 @@ impl Grpc {
         let results = [
             (&pushes.acked, "acked"),
             (&pushes.refused, "refused"),
-            (&pushes.late, "late"),
+            (&pushes.timed_out, "late"),
             (&pushes.busy, "busy"),
         ];
         for (count, result) in results {
             page.add_integer(&names::GRPC_PUSH_RESULTS, &[("result", result)], load(count));
         }
         page.add_integer(&names::GRPC_PUSH_RETRIES, &[], load(&pushes.retried));
-        page.add_integer(&names::GRPC_PUSHES_GIVEN_UP, &[], load(&pushes.given_up));
+        page.add_integer(&names::GRPC_PUSHES_GIVEN_UP, &[], load(&pushes.abandoned));
         page.add_integer(&names::GRPC_DETECTIONS, &[], load(&self.detections));
         page.add_integer(&names::GRPC_DETECTION_CLOSES, &[], load(&self.detection_closes));
         page.add_integer(&names::GRPC_RESETS, &[], load(&self.resets));

@@ -10,9 +10,9 @@ use super::render::Page;
 
 /// Counters of the HTTP port.
 #[derive(Debug)]
-pub struct Http {
+pub struct HttpMetrics {
     /// One element per route, then one for requests that match no route.
-    routes: Box<[Route]>,
+    routes: Box<[RouteMetrics]>,
     /// Requests in progress.
     pub in_flight: AtomicU64,
     /// Open connections.
@@ -26,7 +26,7 @@ pub struct Http {
 }
 
 #[derive(Debug, Default)]
-struct Route {
+struct RouteMetrics {
     method: &'static str,
     path: &'static str,
     /// Number of responses by status class, 1xx to 5xx.
@@ -34,16 +34,16 @@ struct Route {
     duration: Histogram,
 }
 
-impl Http {
+impl HttpMetrics {
     /// Creates counters for these routes, at the same indices.
-    pub fn new(routes: impl Iterator<Item = (&'static str, &'static str)>) -> Http {
+    pub fn new(routes: impl Iterator<Item = (&'static str, &'static str)>) -> HttpMetrics {
         let other = std::iter::once(("any", "other"));
-        let route = |(method, path)| Route {
+        let route = |(method, path)| RouteMetrics {
             method,
             path,
-            ..Route::default()
+            ..RouteMetrics::default()
         };
-        Http {
+        HttpMetrics {
             routes: routes.chain(other).map(route).collect(),
             in_flight: AtomicU64::new(0),
             connections: AtomicU64::new(0),
@@ -80,15 +80,15 @@ impl Http {
 
     /// Number of completed requests for a route.
     pub fn requests_for_route(&self, method: &str, path: &str) -> u64 {
-        let is_it = |route: &&Route| route.method == method && route.path == path;
+        let is_it = |route: &&RouteMetrics| route.method == method && route.path == path;
         let route = self.routes.iter().find(is_it);
         route.map_or(0, |route| {
             route.classes.iter().map(|count| count.load(Relaxed)).sum()
         })
     }
 
-    fn used_routes(&self) -> impl Iterator<Item = &Route> {
-        let is_used = |route: &&Route| route.classes.iter().any(|count| count.load(Relaxed) > 0);
+    fn used_routes(&self) -> impl Iterator<Item = &RouteMetrics> {
+        let is_used = |route: &&RouteMetrics| route.classes.iter().any(|count| count.load(Relaxed) > 0);
         self.routes.iter().filter(is_used)
     }
 
@@ -96,7 +96,7 @@ impl Http {
     pub fn render_as_nacos(&self, page: &mut Page) {
         for route in self.used_routes() {
             let labels = [("method", route.method), ("uri", route.path)];
-            page.summary(&names::NACOS_HTTP, &labels, &route.duration.read());
+            page.add_summary(&names::NACOS_HTTP, &labels, &route.duration.read());
         }
     }
 
@@ -113,7 +113,7 @@ impl Http {
         }
         for route in self.used_routes() {
             let labels = [("method", route.method), ("path", route.path)];
-            page.histogram(&names::HTTP_DURATION, &labels, &route.duration.read());
+            page.add_histogram(&names::HTTP_DURATION, &labels, &route.duration.read());
         }
         page.add_integer(&names::HTTP_IN_FLIGHT, &[], self.in_flight.load(Relaxed));
         page.add_integer(&names::HTTP_CONNECTIONS, &[], self.connections.load(Relaxed));

@@ -10,7 +10,7 @@ use crate::platform::{self, read_kernel_file};
 
 /// Adds CPU time, memory, threads and file descriptors to the page.
 pub fn render(page: &mut Page) {
-    let (Some(stat), Some((page_bytes, ticks))) = (Stat::read(), platform::kernel_units()) else {
+    let (Some(stat), Some((page_bytes, ticks))) = (ProcessStat::read(), platform::kernel_units()) else {
         return;
     };
     page.add_number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
@@ -71,7 +71,7 @@ impl CpuTimes {
 
 /// Resource usage of this process.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Usage {
+pub struct ResourceUsage {
     /// CPU time since the start, in seconds.
     pub cpu_s: f64,
     /// Resident memory.
@@ -79,9 +79,9 @@ pub struct Usage {
 }
 
 /// Resource usage of this process; `None` if the kernel does not report it.
-pub fn usage() -> Option<Usage> {
-    let (stat, (page_bytes, ticks)) = (Stat::read()?, platform::kernel_units()?);
-    Some(Usage {
+pub fn usage() -> Option<ResourceUsage> {
+    let (stat, (page_bytes, ticks)) = (ProcessStat::read()?, platform::kernel_units()?);
+    Some(ResourceUsage {
         cpu_s: stat.cpu_ticks as f64 / ticks as f64,
         memory_bytes: stat.rss_pages * page_bytes,
     })
@@ -93,7 +93,7 @@ pub fn accept_error_message(error: &std::io::Error) -> String {
         Some(FileLimit::Process) => {
             platform::open_files_max().map_or("none".to_owned(), |limit| limit.to_string())
         }
-        Some(FileLimit::Machine) => "system-wide, fs.file-max".to_owned(),
+        Some(FileLimit::System) => "system-wide, fs.file-max".to_owned(),
         None => return error.to_string(),
     };
     format!(
@@ -108,9 +108,9 @@ pub struct MachineLoad {
     /// Load average of the last minute.
     pub load: f64,
     /// Load average divided by the number of processors, at most 1.
-    pub load_share: f64,
+    pub load_ratio: f64,
     /// Fraction of the memory that is not available, from 0 to 1.
-    pub memory_share: f64,
+    pub memory_ratio: f64,
 }
 
 /// Load of the machine. Values that the kernel does not report are 0.
@@ -122,8 +122,8 @@ pub fn machine_load() -> MachineLoad {
     let memory = read_kernel_file("/proc/meminfo").unwrap_or_default();
     MachineLoad {
         load,
-        load_share: (load / processors as f64).min(1.0),
-        memory_share: memory_utilization(&memory).unwrap_or_default(),
+        load_ratio: (load / processors as f64).min(1.0),
+        memory_ratio: memory_utilization(&memory).unwrap_or_default(),
     }
 }
 
@@ -138,25 +138,25 @@ fn memory_utilization(meminfo: &str) -> Option<f64> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Stat {
+struct ProcessStat {
     cpu_ticks: u64,
     threads: u64,
     virtual_bytes: u64,
     rss_pages: u64,
 }
 
-impl Stat {
-    fn read() -> Option<Stat> {
-        Stat::parse(&read_kernel_file("/proc/self/stat")?)
+impl ProcessStat {
+    fn read() -> Option<ProcessStat> {
+        ProcessStat::parse(&read_kernel_file("/proc/self/stat")?)
     }
 
     /// Parses the stat line of a process. proc(5) numbers the fields from 1; field 2 is the name in
     /// parentheses, which may contain spaces.
-    fn parse(text: &str) -> Option<Stat> {
+    fn parse(text: &str) -> Option<ProcessStat> {
         let (_, rest) = text.rsplit_once(") ")?;
         let fields: Vec<&str> = rest.split(' ').collect();
         let field = |number: usize| fields.get(number - 3)?.trim().parse::<u64>().ok();
-        Some(Stat {
+        Some(ProcessStat {
             cpu_ticks: field(14)? + field(15)?,
             threads: field(20)?,
             virtual_bytes: field(23)?,
@@ -172,15 +172,15 @@ mod tests {
     #[test]
     fn stat_parses_unusual_process_name() {
         let line = "7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 11 22 0 0 20 0 5 0 100 4096000 300 18446744073709551615 1";
-        let stat = Stat {
+        let stat = ProcessStat {
             cpu_ticks: 33,
             threads: 5,
             virtual_bytes: 4_096_000,
             rss_pages: 300,
         };
-        assert_eq!(Stat::parse(line), Some(stat));
-        assert_eq!(Stat::parse("7 (a"), None);
-        assert_eq!(Stat::parse("7 (a) S 1"), None);
+        assert_eq!(ProcessStat::parse(line), Some(stat));
+        assert_eq!(ProcessStat::parse("7 (a"), None);
+        assert_eq!(ProcessStat::parse("7 (a) S 1"), None);
     }
 
     #[test]

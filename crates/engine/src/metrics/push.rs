@@ -9,7 +9,7 @@ use super::render::Page;
 
 /// Counters of notifications about changed configs.
 #[derive(Debug, Default)]
-pub struct Push {
+pub struct ConfigPushMetrics {
     /// Changed configs reported in responses, including those found by the initial comparison.
     pub notifications: AtomicU64,
     /// Listeners rejected because a limit was reached.
@@ -18,18 +18,18 @@ pub struct Push {
     pub delay: Histogram,
 }
 
-impl Push {
+impl ConfigPushMetrics {
     /// Adds the metrics to the page.
     pub fn render(&self, page: &mut Page) {
         page.add_integer(&names::PUSH_NOTIFICATIONS, &[], self.notifications.load(Relaxed));
         page.add_integer(&names::PUSH_REFUSED, &[], self.refused.load(Relaxed));
-        page.histogram(&names::PUSH_DELAY, &[], &self.delay.read());
+        page.add_histogram(&names::PUSH_DELAY, &[], &self.delay.read());
     }
 }
 
 /// Counters of pushes to subscribers of services.
 #[derive(Debug, Default)]
-pub struct NamingPush {
+pub struct NamingPushMetrics {
     /// Pushes that subscribers acknowledged.
     pub succeeded: AtomicU64,
     /// Pushes that could not be sent, or were not acknowledged in time. Each is retried.
@@ -49,7 +49,7 @@ pub struct NamingPush {
 
 /// Statistics of pushes for `/v1/ns/operator/push/state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct PushState {
+pub struct PushStatistics {
     /// Pushes that were acknowledged or have failed.
     pub total: u64,
     /// Pushes that were acknowledged.
@@ -60,7 +60,7 @@ pub struct PushState {
     pub longest_ms: f64,
 }
 
-impl NamingPush {
+impl NamingPushMetrics {
     /// Records a push that was acknowledged with this latency.
     pub fn record_ack(&self, cost: Duration) {
         let us = u64::try_from(cost.as_micros()).unwrap_or(u64::MAX);
@@ -72,7 +72,7 @@ impl NamingPush {
     }
 
     /// Returns the statistics of pushes. `reset` clears the average and the longest time afterwards.
-    pub fn state(&self, reset: bool) -> PushState {
+    pub fn state(&self, reset: bool) -> PushStatistics {
         let read = |count: &AtomicU64| match reset {
             true => count.swap(0, Relaxed),
             false => count.load(Relaxed),
@@ -83,7 +83,7 @@ impl NamingPush {
             read(&self.cost_max_us),
         );
         let succeeded = self.succeeded.load(Relaxed);
-        PushState {
+        PushStatistics {
             total: succeeded + self.failed.load(Relaxed),
             succeeded,
             average_ms: sum_us as f64 / 1e3 / count.max(1) as f64,
@@ -101,8 +101,8 @@ impl NamingPush {
             &[],
             self.refused.load(Relaxed),
         );
-        page.histogram(&names::NAMING_PUSH_DELAY, &[], &self.delay.read());
-        page.histogram(&names::NAMING_PUSH_COST, &[], &self.cost.read());
+        page.add_histogram(&names::NAMING_PUSH_DELAY, &[], &self.delay.read());
+        page.add_histogram(&names::NAMING_PUSH_COST, &[], &self.cost.read());
     }
 }
 
@@ -112,19 +112,19 @@ mod tests {
 
     #[test]
     fn reset_clears_average_and_maximum() {
-        let pushes = NamingPush::default();
-        assert_eq!(pushes.state(false), PushState::default());
+        let pushes = NamingPushMetrics::default();
+        assert_eq!(pushes.state(false), PushStatistics::default());
         pushes.record_ack(Duration::from_millis(1));
         pushes.record_ack(Duration::from_millis(3));
         pushes.failed.fetch_add(1, Relaxed);
-        let expected = PushState {
+        let expected = PushStatistics {
             total: 3,
             succeeded: 2,
             average_ms: 2.0,
             longest_ms: 3.0,
         };
         assert_eq!(pushes.state(true), expected);
-        let after = PushState {
+        let after = PushStatistics {
             average_ms: 0.0,
             longest_ms: 0.0,
             ..expected

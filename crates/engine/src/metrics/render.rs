@@ -27,8 +27,8 @@ impl Page {
     /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
     pub fn add_number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
-        self.header(family);
-        self.sample(family.name, "", labels, None, value.into());
+        self.add_header(family);
+        self.write_sample(family.name, "", labels, None, value.into());
     }
 
     /// Adds an integer, which may be larger than a float can represent exactly.
@@ -37,9 +37,9 @@ impl Page {
     }
 
     /// Adds a histogram.
-    pub fn histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
+    pub fn add_histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
         debug_assert!(family.kind == Kind::Histogram);
-        self.header(family);
+        self.add_header(family);
         let mut sum = 0;
         let bounds = buckets
             .bounds
@@ -53,19 +53,19 @@ impl Page {
             } else {
                 bound.to_string()
             };
-            self.sample(family.name, "_bucket", labels, Some(("le", &bound)), sum as f64);
+            self.write_sample(family.name, "_bucket", labels, Some(("le", &bound)), sum as f64);
         }
-        self.sample(family.name, "_sum", labels, None, buckets.sum);
-        self.sample(family.name, "_count", labels, None, sum as f64);
+        self.write_sample(family.name, "_sum", labels, None, buckets.sum);
+        self.write_sample(family.name, "_count", labels, None, sum as f64);
     }
 
     /// Adds the sum and the count of a histogram.
-    pub fn summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
+    pub fn add_summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
         debug_assert!(family.kind == Kind::Summary);
-        self.header(family);
+        self.add_header(family);
         let count: u64 = buckets.counts.iter().sum();
-        self.sample(family.name, "_sum", labels, None, buckets.sum);
-        self.sample(family.name, "_count", labels, None, count as f64);
+        self.write_sample(family.name, "_sum", labels, None, buckets.sum);
+        self.write_sample(family.name, "_count", labels, None, count as f64);
     }
 
     /// Returns the text of the page.
@@ -74,7 +74,7 @@ impl Page {
     }
 
     /// Adds the header of a metric that may have no samples, to show that the metric is supported.
-    pub fn header(&mut self, family: &Family) {
+    pub fn add_header(&mut self, family: &Family) {
         if self.current != family.name {
             self.current = family.name;
             self.write_line(format_args!("# HELP {} {}", family.name, family.help));
@@ -82,7 +82,7 @@ impl Page {
         }
     }
 
-    fn sample(
+    fn write_sample(
         &mut self,
         name: &str,
         suffix: &str,
@@ -137,7 +137,7 @@ mod tests {
             counts: vec![1, 2, 3],
             sum: 7.5,
         };
-        page.histogram(&names::LOG_SYNC_DURATION, &[("x", "y")], &buckets);
+        page.add_histogram(&names::LOG_SYNC_DURATION, &[("x", "y")], &buckets);
         let expected = "\
 # HELP rnacos_raft_term Current term.
 # TYPE rnacos_raft_term gauge

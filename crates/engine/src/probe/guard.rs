@@ -53,11 +53,11 @@ impl AddressGuard {
             IpAddr::V6(address) => embedded_ipv4(address),
             IpAddr::V4(_) => None,
         };
-        is_another_machine(address) && inner.is_none_or(is_another_machine)
+        is_remote_address(address) && inner.is_none_or(is_remote_address)
     }
 }
 
-fn is_another_machine(address: IpAddr) -> bool {
+fn is_remote_address(address: IpAddr) -> bool {
     if CLOUD_METADATA_ADDRESSES.contains(&address) || address.is_unspecified() || address.is_loopback() {
         return false;
     }
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn local_link_local_and_metadata_addresses_are_rejected_in_all_forms() {
         let guard = AddressGuard::default();
-        for refused in [
+        for rejected in [
             "127.0.0.1",
             "127.8.8.8",
             "0.0.0.0",
@@ -118,7 +118,7 @@ mod tests {
             "ff02::1",
             "fd00:ec2::254",
         ] {
-            assert!(!allows_address(&guard, refused), "{refused}");
+            assert!(!allows_address(&guard, rejected), "{rejected}");
         }
         for other_machine in [
             "10.0.0.1",
@@ -142,8 +142,8 @@ mod tests {
         for allowed in ["127.0.0.1", "127.255.0.1", "fe80::1", "169.254.7.7", "10.0.0.1"] {
             assert!(allows_address(&guard, allowed), "{allowed}");
         }
-        for refused in ["169.254.169.254", "::1", "128.0.0.0.0"] {
-            assert!(refused.parse::<IpAddr>().is_err() || !allows_address(&guard, refused));
+        for rejected in ["169.254.169.254", "::1", "128.0.0.0.0"] {
+            assert!(rejected.parse::<IpAddr>().is_err() || !allows_address(&guard, rejected));
         }
         let at = |port| guard.allows_address(IpAddr::from([10, 0, 0, 1]), port);
         assert!(at(8_000) && at(8_999) && !at(7_999) && !at(9_000) && !at(0) && !at(22));

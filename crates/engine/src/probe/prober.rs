@@ -36,7 +36,7 @@ pub struct Prober {
     /// Timeout for resolving a name, and separately for connecting.
     pub connect_timeout: Duration,
     /// Timeout for the request and its response.
-    pub answer_timeout: Duration,
+    pub response_timeout: Duration,
     /// Limits concurrent name lookups ([`LOOKUPS_MAX`]).
     pub(super) lookups: Arc<Semaphore>,
 }
@@ -47,7 +47,7 @@ impl Prober {
         Prober {
             guard,
             connect_timeout: CONNECT_TIMEOUT,
-            answer_timeout: RESPONSE_TIMEOUT,
+            response_timeout: RESPONSE_TIMEOUT,
             lookups: Arc::new(Semaphore::new(LOOKUPS_MAX)),
         }
     }
@@ -57,7 +57,7 @@ impl Prober {
     /// # Cancel safety
     /// Dropping the future closes the connection; the check then has no result.
     pub(super) async fn check(&self, probe: &Probe) -> ProbeResult {
-        let (_, endpoint) = &probe.place;
+        let (_, endpoint) = &probe.instance;
         let host = endpoint.ip.trim_start_matches('[').trim_end_matches(']');
         let address = match host.parse::<IpAddr>() {
             Ok(address) => SocketAddr::new(address, probe.port),
@@ -73,13 +73,13 @@ impl Prober {
         let found = match &*probe.checker {
             Checker::Tcp => self.connect(address).await.map(drop),
             Checker::Http(check) => match self.connect(address).await {
-                Ok(stream) => self.request(stream, &endpoint.ip, probe.port, check).await,
+                Ok(stream) => self.run_http_check(stream, &endpoint.ip, probe.port, check).await,
                 Err(found) => Err(found),
             },
             Checker::None | Checker::Mysql => Err(ProbeResult::Forbidden),
         };
         match found {
-            Ok(()) => ProbeResult::Well {
+            Ok(()) => ProbeResult::Healthy {
                 took_ms: u64::try_from((clock::now() - started).as_millis()).unwrap_or(u64::MAX),
             },
             Err(found) => found,
@@ -91,7 +91,7 @@ impl Prober {
     async fn resolve(&self, host: &str, port: u16) -> Result<SocketAddr, ProbeResult> {
         let room = Arc::clone(&self.lookups).acquire_owned();
         let Ok(Ok(room)) = timeout(self.connect_timeout, room).await else {
-            return Err(ProbeResult::Unasked);
+            return Err(ProbeResult::Skipped);
         };
         let host = host.to_owned();
         let looking = tokio::task::spawn_blocking(move || {
@@ -101,7 +101,7 @@ impl Prober {
         });
         match timeout(self.connect_timeout, looking).await {
             Ok(Ok(Some(address))) => Ok(address),
-            _ => Err(ProbeResult::Ill(CheckFailure::UnknownHost)),
+            _ => Err(ProbeResult::TransientFailure(CheckFailure::UnknownHost)),
         }
     }
 
@@ -109,13 +109,13 @@ impl Prober {
         match timeout(self.connect_timeout, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => Ok(stream),
             Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
-                Err(ProbeResult::Dead(CheckFailure::Refused))
+                Err(ProbeResult::DefiniteFailure(CheckFailure::Refused))
             }
-            Ok(Err(_)) | Err(_) => Err(ProbeResult::Ill(CheckFailure::NoConnection)),
+            Ok(Err(_)) | Err(_) => Err(ProbeResult::TransientFailure(CheckFailure::NoConnection)),
         }
     }
 
-    async fn request(
+    async fn run_http_check(
         &self,
         mut stream: TcpStream,
         host: &str,
@@ -129,15 +129,15 @@ impl Prober {
                 .ok()?;
             read_http_status(&mut stream).await
         };
-        match timeout(self.answer_timeout, exchange).await {
+        match timeout(self.response_timeout, exchange).await {
             Ok(Some(status)) if status == check.expected => Ok(()),
             // The instance is reachable but busy or redirects. Nacos marks it unhealthy only after several such
             // responses, but immediately after any other unexpected status.
             Ok(Some(status @ (301 | 302 | 303 | 307 | 308 | 503))) => {
-                Err(ProbeResult::Ill(CheckFailure::Status(status)))
+                Err(ProbeResult::TransientFailure(CheckFailure::Status(status)))
             }
-            Ok(Some(status)) => Err(ProbeResult::Dead(CheckFailure::Status(status))),
-            Ok(None) | Err(_) => Err(ProbeResult::Ill(CheckFailure::NoResponse)),
+            Ok(Some(status)) => Err(ProbeResult::DefiniteFailure(CheckFailure::Status(status))),
+            Ok(None) | Err(_) => Err(ProbeResult::TransientFailure(CheckFailure::NoResponse)),
         }
     }
 }
@@ -163,12 +163,12 @@ fn request_head(host: &str, port: u16, check: &HttpCheck) -> String {
 
 /// Reads the status of an HTTP response; `None` if the response is not HTTP.
 async fn read_http_status(stream: &mut TcpStream) -> Option<u16> {
-    let mut answer = [0; RESPONSE_BYTES_MAX];
+    let mut response = [0; RESPONSE_BYTES_MAX];
     let mut read = 0;
-    while let Some(rest) = answer.get_mut(read..).filter(|rest| !rest.is_empty()) {
+    while let Some(rest) = response.get_mut(read..).filter(|rest| !rest.is_empty()) {
         let count = stream.read(rest).await.ok().filter(|count| *count > 0)?;
         read += count;
-        let so_far = answer.get(..read)?;
+        let so_far = response.get(..read)?;
         if let Some(end) = so_far.iter().position(|byte| *byte == b'\n') {
             return parse_status(so_far.get(..end)?);
         }

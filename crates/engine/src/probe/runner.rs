@@ -43,14 +43,14 @@ pub enum AllowedChecks {
 pub type ReportHealthChanges =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
-/// Arguments of [`Probes::new`].
-pub struct ProbesParts {
+/// Arguments of [`ProbeRunner::new`].
+pub struct ProbeRunnerParts {
     /// Which checks are allowed.
     pub allowed: AllowedChecks,
     /// Runs the checks.
-    pub asker: Arc<Prober>,
+    pub prober: Arc<Prober>,
     /// True for services that this node is responsible for.
-    pub is_ours: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
+    pub is_responsible: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
     /// Writes health changes to the log.
     pub report: ReportHealthChanges,
     /// Maximum number of changes in one report.
@@ -58,17 +58,17 @@ pub struct ProbesParts {
 }
 
 /// Health checks of this node. There is one per server.
-pub struct Probes {
-    plan: Mutex<ProbeSchedule>,
-    began: Instant,
+pub struct ProbeRunner {
+    schedule: Mutex<ProbeSchedule>,
+    started: Instant,
     changed: Notify,
-    parts: ProbesParts,
+    parts: ProbeRunnerParts,
     has_warned_of_mysql: AtomicBool,
     has_logged_off: AtomicBool,
     has_warned_of_forbidden: AtomicBool,
 }
 
-impl fmt::Debug for Probes {
+impl fmt::Debug for ProbeRunner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Probes").finish_non_exhaustive()
     }
@@ -76,18 +76,18 @@ impl fmt::Debug for Probes {
 
 /// Checks and reports in progress.
 struct ProbeTasks {
-    asking: JoinSet<(Probe, ProbeResult)>,
+    checks: JoinSet<(Probe, ProbeResult)>,
     /// Changes that are not reported yet, the newest for each instance.
     waiting: BTreeMap<InstanceKey, bool>,
     reporting: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
-impl Probes {
+impl ProbeRunner {
     /// Creates the health checker without instances.
-    pub fn new(parts: ProbesParts) -> Arc<Probes> {
-        Arc::new(Probes {
-            plan: Mutex::default(),
-            began: clock::now(),
+    pub fn new(parts: ProbeRunnerParts) -> Arc<ProbeRunner> {
+        Arc::new(ProbeRunner {
+            schedule: Mutex::default(),
+            started: clock::now(),
             changed: Notify::new(),
             parts,
             has_warned_of_mysql: AtomicBool::new(false),
@@ -103,7 +103,7 @@ impl Probes {
 
     /// Applies a change of the replicated state. Takes a short lock and never waits.
     pub fn apply_change(&self, change: &ReplicatedNamingValue) {
-        let instance = matches!(change, ReplicatedNamingValue::Instance { set: Some(_), .. });
+        let instance = matches!(change, ReplicatedNamingValue::Instance { value: Some(_), .. });
         if self.is_disabled() {
             if instance && !self.has_logged_off.swap(true, Ordering::Relaxed) {
                 tracing::info!(
@@ -161,7 +161,7 @@ impl Probes {
             return;
         }
         let mut work = ProbeTasks {
-            asking: JoinSet::new(),
+            checks: JoinSet::new(),
             waiting: BTreeMap::new(),
             reporting: None,
         };
@@ -171,7 +171,7 @@ impl Probes {
             tokio::select! {
                 () = sleep_until(next) => {}
                 () = self.changed.notified() => {}
-                Some(done) = work.asking.join_next() => match done {
+                Some(done) = work.checks.join_next() => match done {
                     Ok((probe, found)) => self.handle_result(&mut work, probe, found),
                     // The check panicked, which is a bug. The instance is not checked again until the
                     // settings of its cluster change.
@@ -189,24 +189,24 @@ impl Probes {
     fn start_due_checks(&self, work: &mut ProbeTasks) -> Instant {
         let mut plan = self.lock();
         let now_ms = self.now_ms();
-        while work.asking.len() < CONCURRENT_CHECKS_MAX {
-            let Some(probe) = plan.take_due(now_ms, |service| (self.parts.is_ours)(service)) else {
+        while work.checks.len() < CONCURRENT_CHECKS_MAX {
+            let Some(probe) = plan.take_due(now_ms, |service| (self.parts.is_responsible)(service)) else {
                 break;
             };
-            let asker = Arc::clone(&self.parts.asker);
+            let requester = Arc::clone(&self.parts.prober);
             let allowed = self.is_checker_allowed(&probe.checker);
-            work.asking.spawn(async move {
+            work.checks.spawn(async move {
                 let found = match allowed {
-                    true => asker.check(&probe).await,
+                    true => requester.check(&probe).await,
                     false => ProbeResult::Forbidden,
                 };
                 (probe, found)
             });
         }
-        let full = work.asking.len() >= CONCURRENT_CHECKS_MAX;
+        let full = work.checks.len() >= CONCURRENT_CHECKS_MAX;
         match plan.next_due_ms() {
             // At the concurrency limit, this function runs again as soon as any check completes.
-            Some(due_ms) if !full => self.began + Duration::from_millis(due_ms),
+            Some(due_ms) if !full => self.started + Duration::from_millis(due_ms),
             _ => clock::now() + IDLE_POLL_INTERVAL,
         }
     }
@@ -220,7 +220,7 @@ impl Probes {
 
     fn handle_result(&self, work: &mut ProbeTasks, probe: Probe, found: ProbeResult) {
         if found == ProbeResult::Forbidden && !self.has_warned_of_forbidden.swap(true, Ordering::Relaxed) {
-            let (service, endpoint) = &probe.place;
+            let (service, endpoint) = &probe.instance;
             tracing::warn!(
                 %service,
                 %endpoint,
@@ -254,11 +254,11 @@ impl Probes {
     }
 
     fn now_ms(&self) -> u64 {
-        u64::try_from((clock::now() - self.began).as_millis()).unwrap_or(u64::MAX)
+        u64::try_from((clock::now() - self.started).as_millis()).unwrap_or(u64::MAX)
     }
 
     fn lock(&self) -> MutexGuard<'_, ProbeSchedule> {
-        self.plan.lock().unwrap_or_else(PoisonError::into_inner)
+        self.schedule.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -55,25 +55,25 @@ pub struct LastCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeResult {
     /// The instance responded as expected.
-    Well {
+    Healthy {
         /// Response time, in milliseconds.
         took_ms: u64,
     },
     /// The instance did not respond in time, or reported that it is busy.
-    Ill(CheckFailure),
+    TransientFailure(CheckFailure),
     /// The connection was refused, or the response was unexpected.
-    Dead(CheckFailure),
+    DefiniteFailure(CheckFailure),
     /// The check was skipped because the operator does not allow it. The health is unchanged.
     Forbidden,
     /// The check was skipped because too many name lookups are in progress. The health is unchanged.
-    Unasked,
+    Skipped,
 }
 
 /// A check that is due.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {
     /// The instance to check.
-    pub place: InstanceKey,
+    pub instance: InstanceKey,
     /// Port to contact.
     pub port: u16,
     /// Kind of check.
@@ -85,7 +85,7 @@ pub struct Probe {
 /// All persistent instances and the schedule of their checks.
 #[derive(Debug, Default)]
 pub struct ProbeSchedule {
-    clusters: BTreeMap<(ServiceKey, Arc<str>), Cluster>,
+    clusters: BTreeMap<(ServiceKey, Arc<str>), ClusterCheckSettings>,
     instances: BTreeMap<InstanceKey, CheckedInstance>,
     /// Checks by due time and sequence number. An entry is stale if its instance has a different number.
     due: BTreeMap<(u64, u64), InstanceKey>,
@@ -96,7 +96,7 @@ pub struct ProbeSchedule {
 }
 
 #[derive(Debug)]
-struct Cluster {
+struct ClusterCheckSettings {
     checker: Arc<Checker>,
     /// Port for checks; `None` to use the instance's port.
     port: Option<u16>,
@@ -107,10 +107,10 @@ struct CheckedInstance {
     /// Health in the replicated state.
     healthy: bool,
     /// The last result, and how many consecutive checks had it.
-    equal: (bool, u8),
+    consecutive_results: (bool, u8),
     /// Moving average of the response time within the bounds of the checker, in milliseconds. It is also the interval
     /// between checks.
-    normal_ms: u64,
+    average_response_ms: u64,
     /// Sequence number of the check that is due or in progress.
     number: u64,
     last: Option<LastCheck>,
@@ -119,9 +119,9 @@ struct CheckedInstance {
 impl CheckedInstance {
     fn record(&mut self, at_ms: u64, found: ProbeResult) {
         let failure = match found {
-            ProbeResult::Well { .. } => None,
-            ProbeResult::Ill(failure) | ProbeResult::Dead(failure) => Some(failure),
-            ProbeResult::Forbidden | ProbeResult::Unasked => return,
+            ProbeResult::Healthy { .. } => None,
+            ProbeResult::TransientFailure(failure) | ProbeResult::DefiniteFailure(failure) => Some(failure),
+            ProbeResult::Forbidden | ProbeResult::Skipped => return,
         };
         let before = self.last.map_or(0, |last| last.failures);
         self.last = Some(LastCheck {
@@ -134,31 +134,31 @@ impl CheckedInstance {
 
 /// Parameters of the interval between checks (Nacos `SwitchDomain.*HealthParams`).
 struct IntervalBounds {
-    least_ms: u64,
-    most_ms: u64,
+    min_ms: u64,
+    max_ms: u64,
     /// Weight of the previous average, in percent.
-    inertia: u64,
+    smoothing_percent: u64,
 }
 
 impl IntervalBounds {
     fn for_checker(checker: &Checker) -> IntervalBounds {
         match checker {
             Checker::Http(_) => IntervalBounds {
-                least_ms: 500,
-                most_ms: 5_000,
-                inertia: 85,
+                min_ms: 500,
+                max_ms: 5_000,
+                smoothing_percent: 85,
             },
             Checker::Tcp | Checker::None | Checker::Mysql => IntervalBounds {
-                least_ms: 1_000,
-                most_ms: 5_000,
-                inertia: 75,
+                min_ms: 1_000,
+                max_ms: 5_000,
+                smoothing_percent: 75,
             },
         }
     }
 
-    fn next(&self, normal_ms: u64, took_ms: u64) -> u64 {
-        let mixed = (normal_ms * self.inertia + took_ms.min(self.most_ms * 2) * (100 - self.inertia)) / 100;
-        mixed.clamp(self.least_ms, self.most_ms)
+    fn next_interval_ms(&self, normal_ms: u64, took_ms: u64) -> u64 {
+        let mixed = (normal_ms * self.smoothing_percent + took_ms.min(self.max_ms * 2) * (100 - self.smoothing_percent)) / 100;
+        mixed.clamp(self.min_ms, self.max_ms)
     }
 }
 
@@ -169,34 +169,34 @@ impl ProbeSchedule {
             ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
-                set,
+                value,
             } => {
-                self.set_cluster(service, cluster, set.as_ref());
+                self.set_cluster(service, cluster, value.as_ref());
                 self.schedule_cluster(now_ms, service, cluster);
             }
             ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
-                set,
+                value,
             } => {
                 let place = (service.clone(), endpoint.clone());
-                let Some(set) = set else {
+                let Some(value) = value else {
                     self.instances.remove(&place);
                     return;
                 };
                 if let Some(known) = self.instances.get_mut(&place) {
-                    if set.healthy != known.healthy && set.healthy != known.equal.0 {
+                    if value.healthy != known.healthy && value.healthy != known.consecutive_results.0 {
                         // The health was set by a new registration, not by a check, so the count of
                         // consecutive results restarts.
-                        known.equal.1 = 0;
+                        known.consecutive_results.1 = 0;
                     }
-                    known.healthy = set.healthy;
+                    known.healthy = value.healthy;
                     return;
                 }
                 let checked = CheckedInstance {
-                    healthy: set.healthy,
-                    equal: (set.healthy, 0),
-                    normal_ms: 0,
+                    healthy: value.healthy,
+                    consecutive_results: (value.healthy, 0),
+                    average_response_ms: 0,
                     number: 0,
                     last: None,
                 };
@@ -228,7 +228,7 @@ impl ProbeSchedule {
         // The checker was validated before it was stored. If it still cannot be parsed, no checks are run.
         let checker = Checker::parse(&set.checker).unwrap_or(Checker::None);
         self.mysql_seen += u64::from(checker == Checker::Mysql);
-        let cluster = Cluster {
+        let cluster = ClusterCheckSettings {
             checker: Arc::new(checker),
             port: (!set.use_instance_port).then_some(set.check_port),
         };
@@ -297,25 +297,25 @@ impl ProbeSchedule {
             if entry.key().0 > now_ms {
                 return None;
             }
-            let ((_, number), place) = entry.remove_entry();
+            let ((_, number), instance) = entry.remove_entry();
             if self
                 .instances
-                .get(&place)
+                .get(&instance)
                 .is_none_or(|checked| checked.number != number)
             {
                 continue;
             }
-            if !is_ours(&place.0) {
-                if let Some(checked) = self.instances.get_mut(&place) {
-                    checked.equal.1 = 0;
+            if !is_ours(&instance.0) {
+                if let Some(checked) = self.instances.get_mut(&instance) {
+                    checked.consecutive_results.1 = 0;
                     checked.last = None;
                 }
-                self.schedule_check(now_ms + OWNERSHIP_RECHECK_MS, place);
+                self.schedule_check(now_ms + OWNERSHIP_RECHECK_MS, instance);
                 continue;
             }
-            let (checker, port) = self.checker_and_port(&place);
+            let (checker, port) = self.checker_and_port(&instance);
             return Some(Probe {
-                place,
+                instance,
                 port,
                 checker,
                 number,
@@ -331,32 +331,32 @@ impl ProbeSchedule {
         found: ProbeResult,
     ) -> Option<(InstanceKey, bool)> {
         let bounds = IntervalBounds::for_checker(&probe.checker);
-        let checked = self.instances.get_mut(&probe.place)?;
+        let checked = self.instances.get_mut(&probe.instance)?;
         if checked.number != probe.number {
             return None;
         }
         let (well, took_ms) = match found {
-            ProbeResult::Well { took_ms } => (true, took_ms),
-            ProbeResult::Ill(_) => (false, checked.normal_ms * 2),
-            ProbeResult::Dead(_) | ProbeResult::Forbidden | ProbeResult::Unasked => (false, bounds.most_ms),
+            ProbeResult::Healthy { took_ms } => (true, took_ms),
+            ProbeResult::TransientFailure(_) => (false, checked.average_response_ms * 2),
+            ProbeResult::DefiniteFailure(_) | ProbeResult::Forbidden | ProbeResult::Skipped => (false, bounds.max_ms),
         };
         checked.record(now_ms, found);
-        checked.normal_ms = bounds.next(checked.normal_ms, took_ms);
-        let asked = !matches!(found, ProbeResult::Forbidden | ProbeResult::Unasked);
+        checked.average_response_ms = bounds.next_interval_ms(checked.average_response_ms, took_ms);
+        let asked = !matches!(found, ProbeResult::Forbidden | ProbeResult::Skipped);
         if !asked {
-            checked.normal_ms = bounds.most_ms;
-        } else if checked.equal.0 == well {
-            checked.equal.1 = checked.equal.1.saturating_add(1);
+            checked.average_response_ms = bounds.max_ms;
+        } else if checked.consecutive_results.0 == well {
+            checked.consecutive_results.1 = checked.consecutive_results.1.saturating_add(1);
         } else {
-            checked.equal = (well, 1);
+            checked.consecutive_results = (well, 1);
         }
-        let sure = checked.equal.1 >= HEALTH_CHANGE_THRESHOLD || matches!(found, ProbeResult::Dead(_));
+        let sure = checked.consecutive_results.1 >= HEALTH_CHANGE_THRESHOLD || matches!(found, ProbeResult::DefiniteFailure(_));
         let is_change = sure && asked && checked.healthy != well;
-        let at_ms = now_ms + checked.normal_ms;
-        self.schedule_check(at_ms, probe.place.clone());
+        let at_ms = now_ms + checked.average_response_ms;
+        self.schedule_check(at_ms, probe.instance.clone());
         // The change is returned with every later result until the replicated state has changed, because a
         // proposal may fail.
-        is_change.then_some((probe.place, well))
+        is_change.then_some((probe.instance, well))
     }
 
     /// The last check of an instance, if this node ran it and no other node has become responsible since.
@@ -381,29 +381,29 @@ mod tests {
     use domain::model::NamespaceId;
     use domain::naming::StoredInstance;
 
-    const CONNECT_TIMEOUT_RESULT: ProbeResult = ProbeResult::Ill(CheckFailure::NoConnection);
-    const CONNECTION_REFUSED_RESULT: ProbeResult = ProbeResult::Dead(CheckFailure::Refused);
+    const CONNECT_TIMEOUT_RESULT: ProbeResult = ProbeResult::TransientFailure(CheckFailure::NoConnection);
+    const CONNECTION_REFUSED_RESULT: ProbeResult = ProbeResult::DefiniteFailure(CheckFailure::Refused);
 
-    fn service() -> ServiceKey {
+    fn service_key() -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", "s")
     }
 
-    fn instance(port: u16, healthy: Option<bool>) -> ReplicatedNamingValue {
+    fn instance_change(port: u16, healthy: Option<bool>) -> ReplicatedNamingValue {
         ReplicatedNamingValue::Instance {
-            service: service(),
+            service: service_key(),
             endpoint: Endpoint::new("10.0.0.1", port, "c"),
-            set: healthy.map(|healthy| StoredInstance {
+            value: healthy.map(|healthy| StoredInstance {
                 instance: Arc::default(),
                 healthy,
             }),
         }
     }
 
-    fn cluster(checker: &str, port: Option<u16>) -> ReplicatedNamingValue {
+    fn cluster_change(checker: &str, port: Option<u16>) -> ReplicatedNamingValue {
         ReplicatedNamingValue::Cluster {
-            service: service(),
+            service: service_key(),
             cluster: "c".into(),
-            set: Some(ClusterMetadata {
+            value: Some(ClusterMetadata {
                 check_port: port.unwrap_or_default(),
                 use_instance_port: port.is_none(),
                 checker: checker.into(),
@@ -413,13 +413,13 @@ mod tests {
     }
 
     /// Takes the next scheduled check, regardless of its due time.
-    fn next(plan: &mut ProbeSchedule) -> (u64, Probe) {
+    fn take_next_check(plan: &mut ProbeSchedule) -> (u64, Probe) {
         let at_ms = plan.next_due_ms().expect("something is due");
         (at_ms, plan.take_due(at_ms, |_| true).expect("it is due"))
     }
 
     fn next_health_change(plan: &mut ProbeSchedule, found: ProbeResult) -> Option<bool> {
-        let (at_ms, probe) = next(plan);
+        let (at_ms, probe) = take_next_check(plan);
         let is_change = plan.record_result(at_ms, probe, found);
         is_change.map(|(_, healthy)| healthy)
     }
@@ -427,8 +427,8 @@ mod tests {
     #[test]
     fn three_equal_results_change_health_until_replicated() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &instance(1, Some(true)));
-        let (at_ms, probe) = next(&mut plan);
+        plan.apply_change(0, &instance_change(1, Some(true)));
+        let (at_ms, probe) = take_next_check(&mut plan);
         assert!(
             (INITIAL_DELAY_MS..INITIAL_DELAY_MS + INITIAL_JITTER_MS).contains(&at_ms),
             "{at_ms}"
@@ -436,7 +436,7 @@ mod tests {
         assert_eq!((probe.port, &*probe.checker), (1, &Checker::Tcp));
         assert_eq!(plan.next_due_ms(), None, "one at a time");
         assert_eq!(plan.record_result(at_ms, probe, CONNECT_TIMEOUT_RESULT), None);
-        let well = ProbeResult::Well { took_ms: 3 };
+        let well = ProbeResult::Healthy { took_ms: 3 };
         assert_eq!(next_health_change(&mut plan, well), None);
         for _ in 0..2 {
             assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), None);
@@ -447,7 +447,7 @@ mod tests {
             Some(false),
             "the proposal was lost"
         );
-        plan.apply_change(1, &instance(1, Some(false)));
+        plan.apply_change(1, &instance_change(1, Some(false)));
         assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), None);
         for _ in 0..2 {
             assert_eq!(next_health_change(&mut plan, well), None);
@@ -458,35 +458,35 @@ mod tests {
     #[test]
     fn refused_connection_fails_immediately_and_forbidden_check_is_ignored() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &instance(1, Some(true)));
+        plan.apply_change(0, &instance_change(1, Some(true)));
         for _ in 0..5 {
             assert_eq!(next_health_change(&mut plan, ProbeResult::Forbidden), None);
-            assert_eq!(next_health_change(&mut plan, ProbeResult::Unasked), None);
+            assert_eq!(next_health_change(&mut plan, ProbeResult::Skipped), None);
         }
         assert_eq!(
             next_health_change(&mut plan, CONNECTION_REFUSED_RESULT),
             Some(false)
         );
-        plan.apply_change(0, &instance(1, Some(false)));
+        plan.apply_change(0, &instance_change(1, Some(false)));
         assert_eq!(next_health_change(&mut plan, CONNECTION_REFUSED_RESULT), None);
     }
 
     #[test]
     fn last_check_reports_consecutive_failures() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &instance(1, Some(true)));
+        plan.apply_change(0, &instance_change(1, Some(true)));
         let last = |plan: &ProbeSchedule| {
-            let last = plan.last_check(&(service(), Endpoint::new("10.0.0.1", 1, "c")))?;
+            let last = plan.last_check(&(service_key(), Endpoint::new("10.0.0.1", 1, "c")))?;
             Some((last.failure, last.failures))
         };
         assert_eq!(last(&plan), None);
-        let refused = Some(CheckFailure::Refused);
+        let rejected = Some(CheckFailure::Refused);
         for (found, reported) in [
             (CONNECT_TIMEOUT_RESULT, (Some(CheckFailure::NoConnection), 1)),
-            (CONNECTION_REFUSED_RESULT, (refused, 2)),
-            (ProbeResult::Forbidden, (refused, 2)),
-            (ProbeResult::Well { took_ms: 1 }, (None, 0)),
-            (CONNECTION_REFUSED_RESULT, (refused, 1)),
+            (CONNECTION_REFUSED_RESULT, (rejected, 2)),
+            (ProbeResult::Forbidden, (rejected, 2)),
+            (ProbeResult::Healthy { took_ms: 1 }, (None, 0)),
+            (CONNECTION_REFUSED_RESULT, (rejected, 1)),
         ] {
             let _change = next_health_change(&mut plan, found);
             assert_eq!(last(&plan), Some(reported), "{found:?}");
@@ -499,12 +499,12 @@ mod tests {
     #[test]
     fn reregistration_resets_result_count() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &instance(1, Some(true)));
+        plan.apply_change(0, &instance_change(1, Some(true)));
         for result in [None, None, Some(false)] {
             assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), result);
         }
-        plan.apply_change(1, &instance(1, Some(false)));
-        plan.apply_change(2, &instance(1, Some(true)));
+        plan.apply_change(1, &instance_change(1, Some(false)));
+        plan.apply_change(2, &instance_change(1, Some(true)));
         for result in [None, None, Some(false)] {
             assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), result);
         }
@@ -513,13 +513,13 @@ mod tests {
     #[test]
     fn interval_tracks_response_time_within_bounds() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &instance(1, Some(true)));
+        plan.apply_change(0, &instance_change(1, Some(true)));
         let gap = |plan: &mut ProbeSchedule, found| {
-            let (at_ms, probe) = next(plan);
+            let (at_ms, probe) = take_next_check(plan);
             drop(plan.record_result(at_ms, probe, found));
             plan.next_due_ms().expect("the next") - at_ms
         };
-        let quick = ProbeResult::Well { took_ms: 1 };
+        let quick = ProbeResult::Healthy { took_ms: 1 };
         assert_eq!(gap(&mut plan, quick), 1_000);
         let grown: Vec<u64> = (0..20)
             .map(|_| gap(&mut plan, CONNECTION_REFUSED_RESULT))
@@ -527,7 +527,7 @@ mod tests {
         assert!(grown.is_sorted() && grown[0] > 1_000, "{grown:?}");
         assert!(grown[19] > 4_900 && grown[19] <= 5_000, "{grown:?}");
         assert!(gap(&mut plan, quick) < 5_000);
-        plan.apply_change(0, &cluster("{\"type\":\"HTTP\"}", None));
+        plan.apply_change(0, &cluster_change("{\"type\":\"HTTP\"}", None));
         let least = (0..20).map(|_| gap(&mut plan, quick)).min();
         assert_eq!(least, Some(500));
     }
@@ -535,40 +535,40 @@ mod tests {
     #[test]
     fn cluster_settings_select_checker_and_port() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &cluster("{\"type\":\"NONE\"}", None));
-        plan.apply_change(0, &instance(1, Some(true)));
+        plan.apply_change(0, &cluster_change("{\"type\":\"NONE\"}", None));
+        plan.apply_change(0, &instance_change(1, Some(true)));
         assert_eq!(plan.next_due_ms(), None, "somebody tells");
-        plan.apply_change(0, &cluster("{\"type\":\"HTTP\",\"path\":\"/up\"}", Some(99)));
-        let (at_ms, probe) = next(&mut plan);
+        plan.apply_change(0, &cluster_change("{\"type\":\"HTTP\",\"path\":\"/up\"}", Some(99)));
+        let (at_ms, probe) = take_next_check(&mut plan);
         assert_eq!(probe.port, 99);
         assert!(matches!(&*probe.checker, Checker::Http(check) if &*check.path == "/up"));
         // The settings change during the check, so its result must be ignored.
-        plan.apply_change(at_ms, &cluster("{\"type\":\"MYSQL\"}", None));
+        plan.apply_change(at_ms, &cluster_change("{\"type\":\"MYSQL\"}", None));
         assert_eq!(plan.record_result(at_ms, probe, CONNECTION_REFUSED_RESULT), None);
         assert_eq!((plan.next_due_ms(), plan.mysql_seen), (None, 1));
         let gone = ReplicatedNamingValue::Cluster {
-            service: service(),
+            service: service_key(),
             cluster: "c".into(),
-            set: None,
+            value: None,
         };
         plan.apply_change(at_ms, &gone);
-        assert_eq!(*next(&mut plan).1.checker, Checker::Tcp);
+        assert_eq!(*take_next_check(&mut plan).1.checker, Checker::Tcp);
     }
 
     #[test]
     fn removed_and_unowned_instances_are_not_checked() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &instance(1, Some(true)));
+        plan.apply_change(0, &instance_change(1, Some(true)));
         let far_ms = INITIAL_DELAY_MS + INITIAL_JITTER_MS;
         assert_eq!(plan.take_due(far_ms, |_| false), None);
         assert_eq!(plan.next_due_ms(), Some(far_ms + OWNERSHIP_RECHECK_MS));
         let probe = plan
             .take_due(far_ms + OWNERSHIP_RECHECK_MS, |_| true)
             .expect("now ours");
-        plan.apply_change(0, &instance(1, None));
+        plan.apply_change(0, &instance_change(1, None));
         assert_eq!(plan.record_result(far_ms, probe, CONNECTION_REFUSED_RESULT), None);
-        plan.apply_change(0, &instance(2, Some(true)));
-        plan.apply_change(0, &instance(2, None));
+        plan.apply_change(0, &instance_change(2, Some(true)));
+        plan.apply_change(0, &instance_change(2, None));
         assert_eq!(plan.take_due(u64::MAX / 2, |_| true), None);
         assert!(plan.is_empty());
     }
@@ -576,10 +576,10 @@ mod tests {
     #[test]
     fn snapshot_replaces_all_entries() {
         let mut plan = ProbeSchedule::default();
-        plan.apply_change(0, &cluster("{\"type\":\"NONE\"}", None));
-        plan.apply_change(0, &instance(1, Some(true)));
-        plan.replace_all(10, [instance(2, Some(true))]);
-        assert_eq!(next(&mut plan).1.port, 2);
+        plan.apply_change(0, &cluster_change("{\"type\":\"NONE\"}", None));
+        plan.apply_change(0, &instance_change(1, Some(true)));
+        plan.replace_all(10, [instance_change(2, Some(true))]);
+        assert_eq!(take_next_check(&mut plan).1.port, 2);
         assert_eq!(plan.len(), 1);
     }
 
@@ -587,7 +587,7 @@ mod tests {
     fn first_checks_are_spread() {
         let mut plan = ProbeSchedule::default();
         for port in 0..1_000 {
-            plan.apply_change(0, &instance(port, Some(true)));
+            plan.apply_change(0, &instance_change(port, Some(true)));
         }
         let mut by_second = [0; 5];
         while let Some(at_ms) = plan.next_due_ms() {

@@ -13,26 +13,26 @@ use crate::shutdown::Shutdown;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, ReplicatedNamingValue, StoredInstance};
 
-fn service() -> ServiceKey {
+fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
 }
 
-fn instance(port: u16, healthy: bool) -> ReplicatedNamingValue {
+fn instance_change(port: u16, healthy: bool) -> ReplicatedNamingValue {
     ReplicatedNamingValue::Instance {
-        service: service(),
+        service: service_key(),
         endpoint: Endpoint::new("127.0.0.1", port, "c"),
-        set: Some(StoredInstance {
+        value: Some(StoredInstance {
             instance: Arc::default(),
             healthy,
         }),
     }
 }
 
-fn cluster(checker: &str) -> ReplicatedNamingValue {
+fn cluster_change(checker: &str) -> ReplicatedNamingValue {
     ReplicatedNamingValue::Cluster {
-        service: service(),
+        service: service_key(),
         cluster: "c".into(),
-        set: Some(ClusterMetadata {
+        value: Some(ClusterMetadata {
             check_port: 0,
             use_instance_port: true,
             checker: checker.into(),
@@ -44,41 +44,41 @@ fn cluster(checker: &str) -> ReplicatedNamingValue {
 type HealthReports = mpsc::Receiver<(u16, bool)>;
 
 /// Starts health checks whose reports are applied to the schedule, as the log would apply them.
-fn start(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probes>, HealthReports) {
+fn start_probes(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc<ProbeRunner>, HealthReports) {
     let (sender, reported) = mpsc::channel(1_000);
-    let probes: Arc<Mutex<Option<Arc<Probes>>>> = Arc::default();
+    let probes: Arc<Mutex<Option<Arc<ProbeRunner>>>> = Arc::default();
     let log = Arc::clone(&probes);
     let report = move |changes: Vec<(ServiceKey, Endpoint, bool)>| {
         for (_, endpoint, healthy) in changes {
             if let Some(probes) = &*log.lock().expect("the log") {
-                probes.apply_change(&instance(endpoint.port, healthy));
+                probes.apply_change(&instance_change(endpoint.port, healthy));
             }
             sender.try_send((endpoint.port, healthy)).expect("room");
         }
         Box::pin(std::future::ready(())) as std::pin::Pin<Box<dyn Future<Output = ()> + Send>>
     };
     let networks = networks.iter().map(|text| text.parse().expect("a network"));
-    let made = Probes::new(ProbesParts {
+    let created = ProbeRunner::new(ProbeRunnerParts {
         allowed,
-        asker: Arc::new(Prober {
+        prober: Arc::new(Prober {
             connect_timeout: TEN_YEAR_TIMEOUT,
-            answer_timeout: TEN_YEAR_TIMEOUT,
+            response_timeout: TEN_YEAR_TIMEOUT,
             ..Prober::new(AddressGuard::new(networks.collect(), vec![1..=u16::MAX]))
         }),
-        is_ours: Box::new(|_| true),
+        is_responsible: Box::new(|_| true),
         report: Box::new(report),
         report_max: 10,
     });
-    *probes.lock().expect("the log") = Some(Arc::clone(&made));
-    shutdown.spawn_while_running(Arc::clone(&made).run());
-    (made, reported)
+    *probes.lock().expect("the log") = Some(Arc::clone(&created));
+    shutdown.spawn_until_shutdown(Arc::clone(&created).run());
+    (created, reported)
 }
 
 /// Responds to every request with the currently configured status, and counts requests.
 async fn http_server(status: Arc<AtomicU16>, asked: Arc<AtomicUsize>, shutdown: &Shutdown) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
-    shutdown.spawn_while_running(async move {
+    shutdown.spawn_until_shutdown(async move {
         loop {
             let (mut stream, _) = listener.accept().await.expect("a connection");
             let mut request = [0; 4_096];
@@ -86,9 +86,9 @@ async fn http_server(status: Arc<AtomicU16>, asked: Arc<AtomicUsize>, shutdown: 
             assert!(request[..read].starts_with(b"GET /up HTTP/1.1\r\nhost: 127.0.0.1:"));
             asked.fetch_add(1, Ordering::Relaxed);
             let status = status.load(Ordering::Relaxed);
-            let answer =
+            let response =
                 format!("HTTP/1.1 {status} X\r\nlocation: http://10.9.9.9/\r\ncontent-length: 0\r\n\r\n");
-            drop(stream.write_all(answer.as_bytes()).await);
+            drop(stream.write_all(response.as_bytes()).await);
         }
     });
     port
@@ -107,10 +107,10 @@ async fn next_health_report(reported: &mut HealthReports) -> (u16, bool) {
 #[tokio::test(start_paused = true)]
 async fn open_port_is_healthy_and_closed_port_is_not() {
     let shutdown = Shutdown::new();
-    let (probes, mut reported) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
+    let (probes, mut reported) = start_probes(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
-    probes.apply_change(&instance(port, false));
+    probes.apply_change(&instance_change(port, false));
     assert_eq!(
         next_health_report(&mut reported).await,
         (port, true),
@@ -131,11 +131,11 @@ async fn http_status_is_checked_and_redirects_are_not_followed() {
     let shutdown = Shutdown::new();
     let (status, asked) = (Arc::new(AtomicU16::new(204)), Arc::default());
     let port = http_server(Arc::clone(&status), Arc::clone(&asked), &shutdown).await;
-    let (probes, mut reported) = start(AllowedChecks::All, &["127.0.0.1"], &shutdown);
-    probes.apply_change(&cluster(
+    let (probes, mut reported) = start_probes(AllowedChecks::All, &["127.0.0.1"], &shutdown);
+    probes.apply_change(&cluster_change(
         "{\"type\":\"HTTP\",\"path\":\"/up\",\"expectedResponseCode\":204}",
     ));
-    probes.apply_change(&instance(port, false));
+    probes.apply_change(&instance_change(port, false));
     assert_eq!(next_health_report(&mut reported).await, (port, true));
     assert!(asked.load(Ordering::Relaxed) >= 3);
     status.store(302, Ordering::Relaxed);
@@ -157,17 +157,17 @@ async fn http_status_is_checked_and_redirects_are_not_followed() {
 async fn unresponsive_instance_is_unhealthy() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
-    let asker = Prober::new(AddressGuard::new(
+    let requester = Prober::new(AddressGuard::new(
         vec!["127.0.0.1".parse().expect("a network")],
         vec![1..=u16::MAX],
     ));
     let mut plan = ProbeSchedule::default();
-    plan.apply_change(0, &cluster("{\"type\":\"HTTP\"}"));
-    plan.apply_change(0, &instance(port, true));
+    plan.apply_change(0, &cluster_change("{\"type\":\"HTTP\"}"));
+    plan.apply_change(0, &instance_change(port, true));
     let probe = plan.take_due(60_000, |_| true).expect("due");
     assert_eq!(
-        asker.check(&probe).await,
-        ProbeResult::Ill(CheckFailure::NoResponse)
+        requester.check(&probe).await,
+        ProbeResult::TransientFailure(CheckFailure::NoResponse)
     );
 }
 
@@ -180,9 +180,9 @@ async fn guard_checks_resolved_address() {
     plan.apply_change(
         0,
         &ReplicatedNamingValue::Instance {
-            service: service(),
+            service: service_key(),
             endpoint: Endpoint::new("localhost", port, "c"),
-            set: Some(StoredInstance {
+            value: Some(StoredInstance {
                 instance: Arc::default(),
                 healthy: true,
             }),
@@ -207,11 +207,11 @@ async fn no_check_runs_unless_allowed() {
         (AllowedChecks::All, &["127.0.0.0/8"][..], "{\"type\":\"MYSQL\"}"),
     ] {
         let shutdown = Shutdown::new();
-        let (probes, mut reported) = start(allowed, networks, &shutdown);
+        let (probes, mut reported) = start_probes(allowed, networks, &shutdown);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let port = listener.local_addr().expect("its address").port();
-        probes.apply_change(&cluster(checker));
-        probes.replace_all([cluster(checker), instance(port, false)]);
+        probes.apply_change(&cluster_change(checker));
+        probes.replace_all([cluster_change(checker), instance_change(port, false)]);
         let minute = Duration::from_secs(60);
         let silent = tokio::time::timeout(minute, reported.recv()).await;
         assert!(silent.is_err(), "{allowed:?} {checker}: {silent:?}");
@@ -224,7 +224,7 @@ async fn no_check_runs_unless_allowed() {
 #[tokio::test(start_paused = true)]
 async fn concurrent_checks_are_limited() {
     let shutdown = Shutdown::new();
-    let (probes, mut reported) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
+    let (probes, mut reported) = start_probes(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
     // Ports without a listener. They are bound by the test, so that no other process can listen on them.
     let mut kept = Vec::new();
     for _ in 0..200 {
@@ -239,7 +239,7 @@ async fn concurrent_checks_are_limited() {
         .map(|socket| socket.local_addr().expect("its address").port())
         .collect();
     for port in &ports {
-        probes.apply_change(&instance(*port, true));
+        probes.apply_change(&instance_change(*port, true));
     }
     let mut dead = std::collections::BTreeSet::new();
     while dead.len() < ports.len() {

@@ -14,8 +14,8 @@ use super::new_clients::{NewClient, RecentChanges};
 use super::watch::Watch;
 use crate::capacity::Capacity;
 use crate::clock;
-use crate::metrics::Push;
-use domain::config::{ClientConfigVersion, ClientLabels, GrayRule, Versions};
+use crate::metrics::ConfigPushMetrics;
+use domain::config::{ClientConfigVersion, ClientLabels, GrayRule, ConfigVersionMd5s};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
@@ -39,9 +39,9 @@ pub struct ConfigPush {
     /// Wakes the task that notifies listeners.
     changed: Notify,
     /// Sequence number of the last change that a [`NewClient`] must be notified of.
-    newcomers: watch::Sender<u64>,
+    last_change_sequence: watch::Sender<u64>,
     /// Metrics of config notifications.
-    pub metrics: Push,
+    pub metrics: ConfigPushMetrics,
     /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ConfigKey>>,
 }
@@ -55,24 +55,24 @@ pub(super) struct ConfigListeners {
     pub(super) recent: RecentChanges,
     /// Watched configs that have changed and whose clients have not been marked dirty yet. There is at most one entry
     /// for each watched config.
-    due: HashMap<ConfigKey, DueChange>,
+    due: HashMap<ConfigKey, PendingConfigChange>,
     /// Set if the entire state was replaced, so that every client has to compare all its configs.
     reloaded: Option<Instant>,
 }
 
 /// The changes of a config since the push task last processed it.
 #[derive(Debug)]
-struct DueChange {
+struct PendingConfigChange {
     /// Time of the first change.
     since: Instant,
     /// The config before and after the change if there was exactly one; `None` after several.
     ///
     /// NOTE: several changes must not be merged into "before the first, after the last". If the content changes from 1
     /// to 2 and back to 1, nothing seems to have changed. A client that has read 2 in between would then keep it.
-    once: Option<Box<(Versions, Versions)>>,
+    single_change: Option<Box<(ConfigVersionMd5s, ConfigVersionMd5s)>>,
 }
 
-impl DueChange {
+impl PendingConfigChange {
     /// True if the content visible to this client has changed, or may have. An unnecessary notification costs two
     /// client requests: publishing a beta version for one of 10,000 listeners would cause 19,998. A missing
     /// notification means that the client keeps an outdated config.
@@ -81,11 +81,11 @@ impl DueChange {
     /// after the change. The MD5 that a client last sent is not considered, because the client may have read different
     /// content since.
     fn affects_watcher(&self, watcher: &ConfigWatcher) -> bool {
-        match self.once.as_deref() {
+        match self.single_change.as_deref() {
             None => true,
             Some((before, after)) if before.grays.is_empty() && after.grays.is_empty() => true,
             Some((before, after)) => {
-                watcher.as_client(|client| before.md5_for_client(client) != after.md5_for_client(client))
+                watcher.with_client_properties(|client| before.md5_for_client(client) != after.md5_for_client(client))
             }
         }
     }
@@ -115,12 +115,12 @@ impl ConfigPush {
                     key, before, after, ..
                 } if shared.listeners.is_watched(&key) => match shared.due.entry(key) {
                     MapEntry::Vacant(entry) => {
-                        entry.insert(DueChange {
+                        entry.insert(PendingConfigChange {
                             since: now,
-                            once: Some(Box::new((before, after))),
+                            single_change: Some(Box::new((before, after))),
                         });
                     }
-                    MapEntry::Occupied(mut entry) => entry.get_mut().once = None,
+                    MapEntry::Occupied(mut entry) => entry.get_mut().single_change = None,
                 },
                 Event::Reloaded { .. } => {
                     shared.reloaded.get_or_insert(now);
@@ -137,7 +137,7 @@ impl ConfigPush {
             }
         }
         let anything =
-            !shared.due.is_empty() || shared.reloaded.is_some() || self.newcomers.receiver_count() > 0;
+            !shared.due.is_empty() || shared.reloaded.is_some() || self.last_change_sequence.receiver_count() > 0;
         drop(shared);
         if anything {
             self.changed.notify_one();
@@ -162,10 +162,10 @@ impl ConfigPush {
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
     pub async fn run(self: Arc<Self>) {
-        tokio::join!(self.run_configs(), self.fuzzy.run());
+        tokio::join!(self.run_config_push_loop(), self.fuzzy.run());
     }
 
-    async fn run_configs(&self) {
+    async fn run_config_push_loop(&self) {
         loop {
             self.changed.notified().await;
             self.mark_changed().await;
@@ -182,18 +182,18 @@ impl ConfigPush {
         if let Some(since) = reloaded {
             let everybody: Vec<_> = {
                 let shared = self.lock();
-                let owners = shared.listeners.owners();
+                let owners = shared.listeners.all_watchers();
                 owners.map(|(_, watcher)| Arc::clone(watcher)).collect()
             };
             for watcher in everybody {
-                watcher.mark_all(since);
+                watcher.mark_all_changed(since);
                 yield_periodically(&mut marked).await;
             }
         }
         for (key, change) in due {
             self.mark_watchers(&key, &change, &mut marked).await;
         }
-        self.newcomers.send_if_modified(|last| {
+        self.last_change_sequence.send_if_modified(|last| {
             let is_news = *last != noted;
             *last = noted;
             is_news
@@ -205,7 +205,7 @@ impl ConfigPush {
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already
     /// visited. A new watch was added after the change, so its client sees the change when it compares.
-    async fn mark_watchers(&self, key: &ConfigKey, change: &DueChange, marked: &mut usize) {
+    async fn mark_watchers(&self, key: &ConfigKey, change: &PendingConfigChange, marked: &mut usize) {
         let mut below = usize::MAX;
         while below > 0 {
             // Under the lock only pointers are copied, because waking a task takes far longer.
@@ -221,7 +221,7 @@ impl ConfigPush {
             };
             for (watcher, slot) in step {
                 if change.affects_watcher(&watcher) {
-                    watcher.mark(slot, change.since);
+                    watcher.mark_changed(slot, change.since);
                 }
                 yield_periodically(marked).await;
             }
@@ -239,7 +239,7 @@ impl ConfigPush {
         let watcher = Arc::new(ConfigWatcher::new(id, ip, tag, labels));
         let mut shared = self.lock();
         shared.long_polls += usize::from(id.is_empty());
-        let id = shared.listeners.add(Arc::clone(&watcher));
+        let id = shared.listeners.add_watcher(Arc::clone(&watcher));
         Watch::new(Arc::clone(self), id, watcher)
     }
 
@@ -247,7 +247,7 @@ impl ConfigPush {
     /// `namespace` may be any alias of the namespace.
     pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> NewClient {
         // Subscribe first, so that no change in between is missed.
-        let last_change = self.newcomers.subscribe();
+        let last_change = self.last_change_sequence.subscribe();
         NewClient::new(
             Arc::clone(self),
             NamespaceId::new(namespace),
@@ -291,7 +291,7 @@ impl ConfigPush {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(key);
         found
-            .map(|(watcher, slot, seen)| (Arc::clone(watcher), watcher.version(slot, *seen)))
+            .map(|(watcher, slot, seen)| (Arc::clone(watcher), watcher.effective_version(slot, *seen)))
             .collect()
     }
 
@@ -301,7 +301,7 @@ impl ConfigPush {
         let (mut all, mut matching) = (0, Vec::new());
         for (watcher, ..) in shared.listeners.watches_of_key(key) {
             all += 1;
-            if watcher.as_client(|client| rule.matches(client)) {
+            if watcher.with_client_properties(|client| rule.matches(client)) {
                 matching.push(watcher.ip().to_owned());
             }
         }
@@ -313,7 +313,7 @@ impl ConfigPush {
         let shared = self.lock();
         let watchers = shared
             .listeners
-            .owners()
+            .all_watchers()
             .filter(|(_, watcher)| address::same_host(watcher.ip(), ip));
         watchers
             .flat_map(|(id, _)| shared.listeners.watches_of_watcher(id))
@@ -329,7 +329,7 @@ impl ConfigPush {
         let shared = self.lock();
         let watchers = shared
             .listeners
-            .owners()
+            .all_watchers()
             .filter(|(_, watcher)| is_wanted(watcher.ip()));
         watchers
             .map(|(id, watcher)| {
@@ -354,12 +354,12 @@ impl ConfigPush {
             let shared = self.lock();
             let watches = shared.listeners.watches_of_key(key);
             watches
-                .filter(|(watcher, slot, seen)| is_wanted(watcher, watcher.version(*slot, **seen)))
+                .filter(|(watcher, slot, seen)| is_wanted(watcher, watcher.effective_version(*slot, **seen)))
                 .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
                 .collect()
         };
         for (watcher, slot) in &late {
-            watcher.mark(*slot, now);
+            watcher.mark_changed(*slot, now);
         }
         late.len()
     }
@@ -373,7 +373,7 @@ impl ConfigPush {
     pub fn watch_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
-        (listeners.watchers(), listeners.keys(), listeners.watches())
+        (listeners.watcher_count(), listeners.key_count(), listeners.watch_count())
     }
 
     /// A poisoned lock is ignored: only failed assertions can panic while it is held.
@@ -402,28 +402,28 @@ mod tests {
     use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
     use domain::model::{Md5, NamespaceId};
 
-    fn key(name: &str) -> ConfigKey {
+    fn config_key(name: &str) -> ConfigKey {
         ConfigKey::new(&NamespaceId::default(), "g", name)
     }
 
     fn config_changed_event(name: &str) -> Event {
         Event::ConfigChanged {
-            key: key(name),
+            key: config_key(name),
             index: Index(1),
-            before: Versions::default(),
-            after: Versions::default(),
+            before: ConfigVersionMd5s::default(),
+            after: ConfigVersionMd5s::default(),
         }
     }
 
     fn watch(push: &Arc<ConfigPush>, ip: &str, names: &[&str]) -> Watch {
-        let mut keys: Vec<_> = names.iter().map(|name| key(name)).collect();
-        let keys = keys.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
+        let mut keys: Vec<_> = names.iter().map(|name| config_key(name)).collect();
+        let keys = keys.iter_mut().map(|key| (key, ClientConfigVersion::Absent));
         push.watch(ip, None, keys).expect("there is room")
     }
 
     async fn wait_for_notification(watch: &Watch) -> Option<ItemSelection<Slot>> {
         let due = tokio::time::timeout(Duration::from_secs(1), watch.watcher().wait_for_changes()).await;
-        due.ok().map(|due| due.which)
+        due.ok().map(|due| due.selection)
     }
 
     #[tokio::test(start_paused = true)]
@@ -472,25 +472,25 @@ mod tests {
         assert_eq!(push.watch_counts(), (1, 1, 1));
         drop(one);
         assert_eq!(push.watch_counts(), (0, 0, 0));
-        assert_eq!(push.lock().listeners.cost_bytes(), 0);
+        assert_eq!(push.lock().listeners.charged_bytes(), 0);
     }
 
     #[test]
     fn listeners_over_limit_are_rejected_without_leak() {
         let push = ConfigPush::new(Arc::default());
-        let name = |number| key(&format!("{}{number}", "d".repeat(1 << 20)));
+        let name = |number| config_key(&format!("{}{number}", "d".repeat(1 << 20)));
         let mut long: Vec<_> = (0..128).map(name).collect();
-        let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
+        let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Absent));
         let held = push.watch("1", None, long).expect("there is room");
         let before = push.watch_counts();
-        let mut keys = [key("a"), key("b")];
-        let refused = push.watch(
+        let mut keys = [config_key("a"), config_key("b")];
+        let rejected = push.watch(
             "2",
             None,
-            keys.iter_mut().map(|key| (key, ClientConfigVersion::Nothing)),
+            keys.iter_mut().map(|key| (key, ClientConfigVersion::Absent)),
         );
-        assert!(matches!(refused, Err(TooManyWatches)));
-        drop(refused);
+        assert!(matches!(rejected, Err(TooManyWatches)));
+        drop(rejected);
         assert_eq!(push.watch_counts(), before);
         drop(held);
         drop(watch(&push, "2", &["a", "b"]));
@@ -501,8 +501,8 @@ mod tests {
         let taken_with = |memory_bytes| {
             let capacity = Capacity::new(memory_bytes, connections_max_for_memory(memory_bytes), usize::MAX);
             let mut watch = ConfigPush::new(Arc::new(capacity)).register_client("", "1", None, None);
-            let mut long = key(&"d".repeat(1 << 20));
-            std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Nothing).ok()).count()
+            let mut long = config_key(&"d".repeat(1 << 20));
+            std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Absent).ok()).count()
         };
         assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
     }
@@ -513,7 +513,7 @@ mod tests {
         let push = ConfigPush::new(Arc::default());
         let add = |watch: &mut Watch, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
-            watch.add(&mut key(&name), ClientConfigVersion::Nothing).is_ok()
+            watch.add(&mut config_key(&name), ClientConfigVersion::Absent).is_ok()
         };
         let mut greedy: Vec<_> = (0..6)
             .map(|_| push.register_client("", "1", None, None))
@@ -528,7 +528,7 @@ mod tests {
             "{taken:?}"
         );
         assert!(
-            push.lock().listeners.cost_bytes() < WATCH_BYTES_MIN * 3 / 4,
+            push.lock().listeners.charged_bytes() < WATCH_BYTES_MIN * 3 / 4,
             "{taken:?}"
         );
         let mut other = push.register_client("", "2", None, None);
@@ -543,20 +543,20 @@ mod tests {
     fn listeners_are_queryable_by_config_and_address() {
         let push = ConfigPush::new(Arc::default());
         let md5 = Md5::of(b"1");
-        let mut keys = [key("a"), key("b")];
-        let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Nothing];
+        let mut keys = [config_key("a"), config_key("b")];
+        let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Absent];
         let _first = push.watch("10.0.0.1", None, keys.iter_mut().zip(seen)).unwrap();
         let _second = watch(&push, "10.0.0.2", &["b"]);
         assert_eq!(
-            push.listener_addresses(&key("a")),
+            push.listener_addresses(&config_key("a")),
             BTreeMap::from([("10.0.0.1".to_owned(), ClientConfigVersion::Md5(md5))])
         );
-        assert_eq!(push.listener_addresses(&key("b")).len(), 2);
+        assert_eq!(push.listener_addresses(&config_key("b")).len(), 2);
         assert_eq!(
             push.configs_by_address("10.0.0.1"),
             BTreeMap::from([
-                (key("a"), ClientConfigVersion::Md5(md5)),
-                (key("b"), ClientConfigVersion::Nothing)
+                (config_key("a"), ClientConfigVersion::Md5(md5)),
+                (config_key("b"), ClientConfigVersion::Absent)
             ])
         );
         assert!(push.configs_by_address("10.0.0.3").is_empty());

@@ -57,7 +57,7 @@ impl ConfigWatcher {
 
     /// Changes the tag of the client.
     pub fn set_tag(&self, tag: Option<&str>) {
-        let mut own = self.tag();
+        let mut own = self.lock_tag();
         if own.as_deref() != tag {
             *own = tag.map(Box::from);
         }
@@ -65,8 +65,8 @@ impl ConfigWatcher {
 
     /// Calls `read` with the properties of the client that decide which version of a config it sees. `read` must not
     /// block.
-    pub fn as_client<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
-        let tag = self.tag();
+    pub fn with_client_properties<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
+        let tag = self.lock_tag();
         read(&Client {
             ip: &self.ip,
             tag: tag.as_deref(),
@@ -84,21 +84,21 @@ impl ConfigWatcher {
     }
 
     /// The version that the client has, given the one that it last reported.
-    pub(super) fn version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
+    pub(super) fn effective_version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
         self.lock_received_versions()
             .get(&slot)
             .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
 
     /// Marks a watch as changed.
-    pub fn mark(&self, slot: Slot, since: Instant) {
+    pub fn mark_changed(&self, slot: Slot, since: Instant) {
         if !seeded::is_enabled(Bug::NeverNotified) {
             self.marks.mark(slot, since);
         }
     }
 
     /// Marks all watches as changed.
-    pub fn mark_all(&self, since: Instant) {
+    pub fn mark_all_changed(&self, since: Instant) {
         self.marks.mark_all(since);
     }
 
@@ -116,7 +116,7 @@ impl ConfigWatcher {
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn tag(&self) -> MutexGuard<'_, Option<Box<str>>> {
+    fn lock_tag(&self) -> MutexGuard<'_, Option<Box<str>>> {
         self.tag.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

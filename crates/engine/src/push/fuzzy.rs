@@ -44,7 +44,7 @@ pub struct FuzzyWatcherChanges<K> {
     /// True if all names have to be compared, because the state was replaced.
     pub everything: bool,
     /// True if the client has sent a new request that has to be processed.
-    pub nudged: bool,
+    pub has_request: bool,
 }
 
 impl<K> Default for FuzzyPush<K> {
@@ -81,7 +81,7 @@ impl<K> Default for FuzzyWatcherChanges<K> {
         FuzzyWatcherChanges {
             keys: BTreeSet::new(),
             everything: false,
-            nudged: false,
+            has_request: false,
         }
     }
 }
@@ -89,7 +89,7 @@ impl<K> Default for FuzzyWatcherChanges<K> {
 impl<K: GroupedKey> FuzzyWatcher<K> {
     /// Wakes the client's task to process a new request of the client.
     pub fn wake(&self) {
-        self.mark(|marks| marks.nudged = true);
+        self.update_and_wake(|marks| marks.has_request = true);
     }
 
     /// Waits for pending changes and takes them. Only one task may call this at a time.
@@ -106,7 +106,7 @@ impl<K: GroupedKey> FuzzyWatcher<K> {
         }
     }
 
-    fn mark(&self, change: impl FnOnce(&mut FuzzyWatcherChanges<K>)) {
+    fn update_and_wake(&self, change: impl FnOnce(&mut FuzzyWatcherChanges<K>)) {
         change(&mut lock(&self.marks));
         self.woken.notify_one();
     }
@@ -146,16 +146,16 @@ impl<K: GroupedKey> FuzzyPush<K> {
     fn mark_changed(&self) {
         let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *lock(&self.due));
         if everything {
-            let mut index = self.index();
+            let mut index = self.lock_index();
             index.clear_matches();
             for watcher in index.watchers() {
-                watcher.mark(|marks| marks.everything = true);
+                watcher.update_and_wake(|marks| marks.everything = true);
             }
         }
         for (key, exists) in keys {
-            let watchers = self.index().record_change(&key, exists);
+            let watchers = self.lock_index().record_change(&key, exists);
             for watcher in watchers {
-                watcher.mark(|marks| {
+                watcher.update_and_wake(|marks| {
                     marks.keys.insert(key.clone());
                 });
             }
@@ -178,32 +178,32 @@ impl<K: GroupedKey> FuzzyPush<K> {
         id: u64,
         watcher: &Arc<FuzzyWatcher<K>>,
     ) -> Result<bool, TooManyPatterns> {
-        self.index().watch(text, pattern, id, Arc::clone(watcher))
+        self.lock_index().watch(text, pattern, id, Arc::clone(watcher))
     }
 
     /// Removes a pattern of a client.
     pub fn unwatch(&self, text: &str, id: u64) {
-        self.index().unwatch(text, id);
+        self.lock_index().unwatch(text, id);
     }
 
     /// Must be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
     pub fn begin_search(&self, text: &str) -> Option<SearchId> {
-        self.index().begin_search(text)
+        self.lock_index().begin_search(text)
     }
 
     /// Stores the result of a search.
     pub fn finish_search(&self, text: &str, started: SearchId, keys: Vec<K>) {
-        self.index().finish_search(text, started, keys);
+        self.lock_index().finish_search(text, started, keys);
     }
 
     /// The matching names, and whether there are more; `None` if they must be searched for first.
     pub fn matching_names(&self, text: &str) -> Option<(BTreeSet<K>, bool)> {
-        let index = self.index();
+        let index = self.lock_index();
         let (keys, is_over) = index.matching_names(text)?;
         Some((keys.clone(), is_over))
     }
 
-    fn index(&self) -> MutexGuard<'_, FuzzyIndex<K, Arc<FuzzyWatcher<K>>>> {
+    fn lock_index(&self) -> MutexGuard<'_, FuzzyIndex<K, Arc<FuzzyWatcher<K>>>> {
         lock(&self.index)
     }
 }

@@ -108,7 +108,7 @@ struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
     /// Memory of this watcher's watches if no other watcher shared their names, see
-    /// [`Listeners::sole_watch_bytes`].
+    /// [`Listeners::unshared_watch_bytes`].
     cost_bytes: usize,
 }
 
@@ -142,7 +142,7 @@ impl<K, S, T> Listeners<K, S, T> {
 
 impl<K: WatchedName, S, T> Listeners<K, S, T> {
     /// Registers a watcher without watches.
-    pub fn add(&mut self, owner: T) -> WatcherId {
+    pub fn add_watcher(&mut self, owner: T) -> WatcherId {
         WatcherId(self.watchers.insert(Watcher {
             owner,
             watches: Slab::new(),
@@ -180,7 +180,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
             position: index_to_u32(position),
             seen,
         }));
-        of_watcher.cost_bytes += Self::sole_watch_bytes(name);
+        of_watcher.cost_bytes += Self::unshared_watch_bytes(name);
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
         self.capacity
@@ -212,7 +212,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
             K::WATCH_KIND,
             Self::watch_charge_bytes(&key.name, key.watches.len()),
         );
-        self.watchers[watcher.0].cost_bytes -= Self::sole_watch_bytes(&key.name);
+        self.watchers[watcher.0].cost_bytes -= Self::unshared_watch_bytes(&key.name);
         if key.watches.is_empty() {
             let key = self.keys.remove(at);
             self.by_name.remove(&key.name);
@@ -220,7 +220,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Removes a watcher and all its watches; `None` if it is not registered.
-    pub fn remove(&mut self, watcher: WatcherId) -> Option<T> {
+    pub fn remove_watcher(&mut self, watcher: WatcherId) -> Option<T> {
         let slots: Vec<usize> = self
             .watchers
             .get(watcher.0)?
@@ -244,10 +244,10 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         let key = self.by_name.get(name).map(|key| &self.keys[*key]);
         key.into_iter()
             .flat_map(|key| &key.watches)
-            .map(|back| self.resolve(*back))
+            .map(|back| self.resolve_back_ref(*back))
     }
 
-    fn resolve(&self, back: WatchBackRef) -> (&T, Slot, &S) {
+    fn resolve_back_ref(&self, back: WatchBackRef) -> (&T, Slot, &S) {
         let (watcher, slot) = (&self.watchers[back.watcher as usize], back.slot as usize);
         (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
@@ -264,7 +264,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         let all = key.map_or(&[][..], |key| &key.watches);
         let end = below.min(all.len());
         let begin = end.saturating_sub(max);
-        (all[begin..end].iter().map(|back| self.resolve(*back)), begin)
+        (all[begin..end].iter().map(|back| self.resolve_back_ref(*back)), begin)
     }
 
     /// The data of a watch.
@@ -282,7 +282,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Iterates over the data of all watchers.
-    pub fn owners(&self) -> impl Iterator<Item = (WatcherId, &T)> {
+    pub fn all_watchers(&self) -> impl Iterator<Item = (WatcherId, &T)> {
         self.watchers
             .iter()
             .map(|(id, watcher)| (WatcherId(id), &watcher.owner))
@@ -298,22 +298,22 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Number of watchers.
-    pub fn watchers(&self) -> usize {
+    pub fn watcher_count(&self) -> usize {
         self.watchers.len()
     }
 
     /// Number of watched names.
-    pub fn keys(&self) -> usize {
+    pub fn key_count(&self) -> usize {
         self.keys.len()
     }
 
     /// Number of watches of all watchers.
-    pub fn watches(&self) -> usize {
+    pub fn watch_count(&self) -> usize {
         self.watches
     }
 
     /// Memory charged to all watches, in bytes.
-    pub fn cost_bytes(&self) -> usize {
+    pub fn charged_bytes(&self) -> usize {
         self.capacity.watch_bytes(K::WATCH_KIND)
     }
 
@@ -330,14 +330,14 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Memory charged for the only watch of a name, in bytes.
-    pub fn sole_watch_bytes(name: &K) -> usize {
+    pub fn unshared_watch_bytes(name: &K) -> usize {
         K::FIRST_WATCH_BYTES + 2 * name.byte_len()
     }
 
     /// Memory charged for a watch whose name has this many other watches, in bytes.
     fn watch_charge_bytes(name: &K, others: usize) -> usize {
         match others {
-            0 => Self::sole_watch_bytes(name),
+            0 => Self::unshared_watch_bytes(name),
             _ => WATCH_BYTES,
         }
     }
@@ -351,7 +351,7 @@ mod tests {
     use domain::config::ClientConfigVersion;
     use domain::model::{Md5, NamespaceId};
 
-    fn key(number: u64) -> ConfigKey {
+    fn config_key(number: u64) -> ConfigKey {
         ConfigKey::new(
             &NamespaceId::new(["", "dev"][number as usize % 2]),
             "g",
@@ -362,38 +362,38 @@ mod tests {
     #[test]
     fn slots_start_at_zero_and_names_are_shared() {
         let mut listeners = Listeners::default();
-        let (a, b) = (listeners.add("a"), listeners.add("b"));
-        let (slot, name) = listeners.watch(a, &key(1), ClientConfigVersion::Nothing);
-        let (other, shared) = listeners.watch(b, &key(1), ClientConfigVersion::Other);
+        let (a, b) = (listeners.add_watcher("a"), listeners.add_watcher("b"));
+        let (slot, name) = listeners.watch(a, &config_key(1), ClientConfigVersion::Absent);
+        let (other, shared) = listeners.watch(b, &config_key(1), ClientConfigVersion::Other);
         assert_eq!((slot, other), (Slot(0), Slot(0)));
         assert!(std::ptr::eq(name.as_bytes(), shared.as_bytes()));
         assert_eq!(
-            listeners.watch(a, &key(2), ClientConfigVersion::Nothing).0,
+            listeners.watch(a, &config_key(2), ClientConfigVersion::Absent).0,
             Slot(1)
         );
         assert_eq!(
-            (listeners.keys(), listeners.watches(), listeners.watchers()),
+            (listeners.key_count(), listeners.watch_count(), listeners.watcher_count()),
             (2, 3, 2)
         );
-        assert_eq!(listeners.remove(a), Some("a"));
-        assert_eq!(listeners.remove(a), None);
+        assert_eq!(listeners.remove_watcher(a), Some("a"));
+        assert_eq!(listeners.remove_watcher(a), None);
         listeners.unwatch(a, Slot(0));
         assert_eq!(
-            listeners.watches_of_key(&key(1)).collect::<Vec<_>>(),
+            listeners.watches_of_key(&config_key(1)).collect::<Vec<_>>(),
             [(&"b", Slot(0), &ClientConfigVersion::Other)]
         );
-        assert_eq!(listeners.remove(b), Some("b"));
+        assert_eq!(listeners.remove_watcher(b), Some("b"));
         assert_eq!(
-            (listeners.keys(), listeners.watches(), listeners.cost_bytes()),
+            (listeners.key_count(), listeners.watch_count(), listeners.charged_bytes()),
             (0, 0, 0)
         );
     }
 
     /// A simple reference model: watches as a flat list.
     #[derive(Default)]
-    struct Model(BTreeMap<(u64, usize), (ConfigKey, ClientConfigVersion)>);
+    struct ReferenceModel(BTreeMap<(u64, usize), (ConfigKey, ClientConfigVersion)>);
 
-    impl Model {
+    impl ReferenceModel {
         fn watches_of_key(&self, name: &ConfigKey) -> Vec<(u64, usize)> {
             let found = self.0.iter().filter(|(_, (key, _))| key == name);
             found.map(|(place, _)| *place).collect()
@@ -411,15 +411,15 @@ mod tests {
                     .wrapping_add(1_442_695_040_888_963_407);
                 (random >> 33) % below
             };
-            let (mut listeners, mut model) = (Listeners::default(), Model::default());
+            let (mut listeners, mut model) = (Listeners::default(), ReferenceModel::default());
             let mut alive: Vec<(WatcherId, u64)> = Vec::new();
             for step in 0..300 {
                 let chosen = (!alive.is_empty()).then(|| next(alive.len() as u64) as usize);
                 match (next(10), chosen) {
-                    (0 | 1, _) | (_, None) => alive.push((listeners.add(step), step)),
+                    (0 | 1, _) | (_, None) => alive.push((listeners.add_watcher(step), step)),
                     (2, Some(at)) => {
                         let (id, owner) = alive.swap_remove(at);
-                        assert_eq!(listeners.remove(id), Some(owner), "seed {seed}");
+                        assert_eq!(listeners.remove_watcher(id), Some(owner), "seed {seed}");
                         model.0.retain(|(of, _), _| *of != owner);
                     }
                     (3 | 4, Some(at)) => {
@@ -441,18 +441,18 @@ mod tests {
                     (_, Some(at)) => {
                         let (id, owner) = alive[at];
                         let seen = [
-                            ClientConfigVersion::Nothing,
+                            ClientConfigVersion::Absent,
                             ClientConfigVersion::Other,
                             ClientConfigVersion::Md5(Md5::of(b"x")),
                         ][next(3) as usize];
-                        let name = key(next(8));
+                        let name = config_key(next(8));
                         let (slot, _) = listeners.watch(id, &name, seen);
                         let before = model.0.insert((owner, slot.0), (name, seen));
                         assert_eq!(before, None, "seed {seed}: slot given twice");
                     }
                 }
             }
-            for name in (0..8).map(key) {
+            for name in (0..8).map(config_key) {
                 let mut found: Vec<_> = listeners
                     .watches_of_key(&name)
                     .map(|(owner, slot, seen)| {
@@ -477,22 +477,22 @@ mod tests {
                 .map(|(id, _)| listeners.watches_of_watcher(*id).count())
                 .sum();
             assert_eq!(
-                (count, listeners.watches()),
+                (count, listeners.watch_count()),
                 (model.0.len(), model.0.len()),
                 "seed {seed}"
             );
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::sole_watch_bytes(name))
+                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name))
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
             let further = (model.0.len() - names.len()) * WATCH_BYTES;
             let first = names
                 .into_iter()
-                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::sole_watch_bytes);
+                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes);
             assert_eq!(
-                listeners.cost_bytes(),
+                listeners.charged_bytes(),
                 first.sum::<usize>() + further,
                 "seed {seed}"
             );

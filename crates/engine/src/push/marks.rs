@@ -18,7 +18,7 @@ pub struct DirtyMarks<K> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkedItems<K> {
     /// The items that are marked dirty.
-    pub which: ItemSelection<K>,
+    pub selection: ItemSelection<K>,
     /// Time of the oldest change.
     pub since: Instant,
 }
@@ -46,11 +46,11 @@ impl<K: Ord> DirtyMarks<K> {
     pub fn mark(&self, what: K, since: Instant) {
         let mut marks = self.lock();
         let due = marks.get_or_insert_with(|| MarkedItems {
-            which: ItemSelection::Some(BTreeSet::new()),
+            selection: ItemSelection::Some(BTreeSet::new()),
             since,
         });
         due.since = due.since.min(since);
-        if let ItemSelection::Some(marked) = &mut due.which {
+        if let ItemSelection::Some(marked) = &mut due.selection {
             marked.insert(what);
         }
         drop(marks);
@@ -62,7 +62,7 @@ impl<K: Ord> DirtyMarks<K> {
         let mut marks = self.lock();
         let since = marks.as_ref().map_or(since, |due| due.since.min(since));
         *marks = Some(MarkedItems {
-            which: ItemSelection::All,
+            selection: ItemSelection::All,
             since,
         });
         drop(marks);
@@ -110,7 +110,7 @@ mod tests {
             marks.mark(slot, since);
         }
         let due = marks.wait_for_changes().await;
-        assert_eq!(due.which, ItemSelection::Some([1, 2].into()));
+        assert_eq!(due.selection, ItemSelection::Some([1, 2].into()));
         assert_eq!(due.since, early);
         marks.mark(3, late);
         marks.mark_all(late);
@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(
             marks.wait_for_changes().await,
             MarkedItems {
-                which: ItemSelection::All,
+                selection: ItemSelection::All,
                 since: early
             }
         );
@@ -132,6 +132,6 @@ mod tests {
     async fn mark_wakes_waiting_task() {
         let marks = DirtyMarks::default();
         let (due, ()) = tokio::join!(marks.wait_for_changes(), async { marks.mark(0, clock::now()) });
-        assert_eq!(due.which, ItemSelection::Some([0].into()));
+        assert_eq!(due.selection, ItemSelection::Some([0].into()));
     }
 }

@@ -16,10 +16,10 @@ use super::config::{WATCHES_PER_LOCK, yield_periodically};
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
 use super::marks::DirtyMarks;
-use super::pacing::{Pacing, coalescing_window};
+use super::pacing::{PushPacer, coalescing_window};
 use crate::capacity::Capacity;
 use crate::clock;
-use crate::metrics::NamingPush as Counters;
+use crate::metrics::NamingPushMetrics as Counters;
 use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
 use domain::seeded::{self, Bug};
@@ -35,7 +35,7 @@ pub enum WatcherTask {
     /// Push a service that has changed.
     Service(ServiceKey),
     /// Check whether the client is alive, because another node reports the deregistration of one of its instances.
-    Proof,
+    LivenessCheck,
 }
 
 /// A connected client, as shown to operators.
@@ -57,7 +57,7 @@ pub struct NamingClientInfo {
 #[derive(Debug)]
 pub struct NamingWatcher {
     /// Identity of the client.
-    pub who: NamingClientInfo,
+    pub client: NamingClientInfo,
     /// Pending work.
     pub marks: DirtyMarks<WatcherTask>,
 }
@@ -80,7 +80,7 @@ struct ServiceSubscriptions {
     /// Clients by connection ID.
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
     /// Changed services that have subscribers.
-    pacing: Pacing<ServiceKey>,
+    pacing: PushPacer<ServiceKey>,
 }
 
 impl NamingPush {
@@ -103,9 +103,9 @@ impl NamingPush {
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
                     shared.pacing.record_change(service, now);
                 }
-                RegistryEvent::Covered(connection) => {
+                RegistryEvent::HiddenByTombstone(connection) => {
                     if let Some(watcher) = shared.watchers.get(&connection) {
-                        watcher.marks.mark(WatcherTask::Proof, now);
+                        watcher.marks.mark(WatcherTask::LivenessCheck, now);
                     }
                 }
                 RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
@@ -132,10 +132,10 @@ impl NamingPush {
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
     pub async fn run(self: Arc<Self>, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
-        tokio::join!(self.run_services(bytes_of), self.fuzzy.run());
+        tokio::join!(self.run_service_push_loop(bytes_of), self.fuzzy.run());
     }
 
-    async fn run_services(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
+    async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
         loop {
             let wakes_at = self.lock().pacing.next_deadline();
             tokio::select! {
@@ -147,7 +147,7 @@ impl NamingPush {
     }
 
     async fn mark_changed(&self, bytes_of: &(impl Fn(&ServiceKey) -> usize + Send)) {
-        let due = self.lock().pacing.take(clock::now());
+        let due = self.lock().pacing.take_due(clock::now());
         let mut marked = 0;
         for (service, since) in due {
             let bytes = bytes_of(&service);
@@ -181,14 +181,14 @@ impl NamingPush {
     }
 
     /// Registers a client without subscriptions.
-    pub fn register_client(self: &Arc<Self>, who: NamingClientInfo) -> NamingWatch {
+    pub fn register_client(self: &Arc<Self>, client: NamingClientInfo) -> NamingWatch {
         let watcher = Arc::new(NamingWatcher {
-            who,
+            client,
             marks: DirtyMarks::default(),
         });
         let mut shared = self.lock();
-        let id = shared.listeners.add(Arc::clone(&watcher));
-        let name = Arc::clone(&watcher.who.id);
+        let id = shared.listeners.add_watcher(Arc::clone(&watcher));
+        let name = Arc::clone(&watcher.client.id);
         shared.watchers.insert(name, Arc::clone(&watcher));
         drop(shared);
         NamingWatch {
@@ -201,7 +201,7 @@ impl NamingPush {
     /// All connections that have registered an instance or subscribed to a service.
     pub fn watchers(&self) -> Vec<Arc<NamingWatcher>> {
         let shared = self.lock();
-        let watchers = shared.listeners.owners();
+        let watchers = shared.listeners.all_watchers();
         watchers.map(|(_, watcher)| Arc::clone(watcher)).collect()
     }
 
@@ -217,8 +217,8 @@ impl NamingPush {
     /// Services that a client subscribes to.
     pub fn subscribed_services(&self, connection: &str) -> Vec<ServiceKey> {
         let shared = self.lock();
-        let watchers = shared.listeners.owners();
-        let mut own = watchers.filter(|(_, watcher)| &*watcher.who.id == connection);
+        let watchers = shared.listeners.all_watchers();
+        let mut own = watchers.filter(|(_, watcher)| &*watcher.client.id == connection);
         let own = own.next().map(|(id, _)| shared.listeners.watches_of_watcher(id));
         own.into_iter()
             .flatten()
@@ -235,7 +235,7 @@ impl NamingPush {
     pub fn subscription_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
-        (listeners.watchers(), listeners.keys(), listeners.watches())
+        (listeners.watcher_count(), listeners.key_count(), listeners.watch_count())
     }
 
     /// A poisoned lock is ignored: only failed assertions can panic while it is held.
@@ -258,8 +258,8 @@ impl NamingWatch {
         &self.watcher
     }
 
-    /// The [`NamingPush`] that owns these subscriptions.
-    pub fn push(&self) -> &Arc<NamingPush> {
+    /// The [`NamingPushMetrics`] that owns these subscriptions.
+    pub fn naming_push(&self) -> &Arc<NamingPush> {
         &self.push
     }
 
@@ -300,8 +300,8 @@ impl Drop for NamingWatch {
     /// Normally all subscriptions were removed earlier. Any that remain are removed here in a single lock acquisition.
     fn drop(&mut self) {
         let mut shared = self.push.lock();
-        shared.listeners.remove(self.id);
-        let name = &self.watcher.who.id;
+        shared.listeners.remove_watcher(self.id);
+        let name = &self.watcher.client.id;
         let is_own = |kept: &Arc<NamingWatcher>| Arc::ptr_eq(kept, &self.watcher);
         if shared.watchers.get(name).is_some_and(is_own) {
             shared.watchers.remove(name);

@@ -29,7 +29,7 @@ const LOOKBACK_WINDOW: Duration = Duration::from_secs(60);
 pub(super) struct RecentChanges {
     changes: VecDeque<(Instant, ConfigKey)>,
     /// Total number of changes recorded so far, which is also the sequence number of the last one in `changes`.
-    noted: u64,
+    total_recorded: u64,
 }
 
 impl RecentChanges {
@@ -39,12 +39,12 @@ impl RecentChanges {
             self.changes.pop_front();
         }
         self.changes.push_back((now, key));
-        self.noted += 1;
+        self.total_recorded += 1;
     }
 
     /// Sequence number of the last change.
     pub(super) fn last_sequence(&self) -> u64 {
-        self.noted
+        self.total_recorded
     }
 
     /// The remembered configs that changed after this sequence number and not before `since`. The newest come first; a
@@ -54,7 +54,7 @@ impl RecentChanges {
         number: u64,
         since: Option<Instant>,
     ) -> impl Iterator<Item = &ConfigKey> {
-        let count = usize::try_from(self.noted.saturating_sub(number)).unwrap_or(usize::MAX);
+        let count = usize::try_from(self.total_recorded.saturating_sub(number)).unwrap_or(usize::MAX);
         let newest = self.changes.iter().rev().take(count);
         newest
             .take_while(move |(at, _)| since.is_none_or(|since| *at >= since))
@@ -68,8 +68,8 @@ pub struct NewClient {
     push: Arc<ConfigPush>,
     namespace: NamespaceId,
     /// Sequence number of the last change that was processed.
-    looked_at: u64,
-    /// The first call of [`NewClient::changes`] ignores changes before this time.
+    processed_sequence: u64,
+    /// The first call of [`NewClient::wait_for_changes`] ignores changes before this time.
     since: Option<Instant>,
     /// Sequence number of the last change that new clients must be notified of.
     last_change: watch::Receiver<u64>,
@@ -85,7 +85,7 @@ impl NewClient {
         NewClient {
             push,
             namespace,
-            looked_at: 0,
+            processed_sequence: 0,
             since: now.checked_sub(LOOKBACK_WINDOW),
             last_change,
         }
@@ -96,9 +96,9 @@ impl NewClient {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped: changes are taken in the poll that returns them.
-    pub async fn changes(&mut self) -> Vec<ConfigKey> {
+    pub async fn wait_for_changes(&mut self) -> Vec<ConfigKey> {
         loop {
-            let changes = self.take();
+            let changes = self.take_changes();
             if !changes.is_empty() && !seeded::is_enabled(Bug::NeverNotified) {
                 return changes;
             }
@@ -109,16 +109,16 @@ impl NewClient {
         }
     }
 
-    fn take(&mut self) -> Vec<ConfigKey> {
+    fn take_changes(&mut self) -> Vec<ConfigKey> {
         let shared = self.push.lock();
         let changes = shared
             .recent
-            .changes_after_sequence(self.looked_at, self.since.take());
+            .changes_after_sequence(self.processed_sequence, self.since.take());
         let mut changes: Vec<_> = changes
             .filter(|key| key.namespace() == self.namespace.as_str())
             .cloned()
             .collect();
-        self.looked_at = shared.recent.last_sequence();
+        self.processed_sequence = shared.recent.last_sequence();
         drop(shared);
         changes.sort_unstable();
         changes.dedup();
@@ -132,25 +132,25 @@ mod tests {
 
     use super::*;
     use crate::clock;
-    use domain::config::Versions;
+    use domain::config::ConfigVersionMd5s;
     use domain::state::Event;
 
-    fn key(namespace: &str, name: &str) -> ConfigKey {
+    fn config_key(namespace: &str, name: &str) -> ConfigKey {
         ConfigKey::new(&NamespaceId::new(namespace), "g", name)
     }
 
     fn change(push: &Arc<ConfigPush>, namespace: &str, name: &str) {
         push.on_change(vec![Event::ConfigChanged {
-            key: key(namespace, name),
+            key: config_key(namespace, name),
             index: Index(1),
-            before: Versions::default(),
-            after: Versions::default(),
+            before: ConfigVersionMd5s::default(),
+            after: ConfigVersionMd5s::default(),
         }]);
     }
 
     async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut NewClient) -> Option<Vec<String>> {
         let changes = tokio::select! {
-            changes = tokio::time::timeout(Duration::from_secs(1), newcomer.changes()) => changes.ok()?,
+            changes = tokio::time::timeout(Duration::from_secs(1), newcomer.wait_for_changes()) => changes.ok()?,
             () = Arc::clone(push).run() => unreachable!("the pusher does not end"),
         };
         Some(changes.iter().map(|key| key.data_id().to_owned()).collect())
@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(notified.first(), Some(&format!("{CHANGES_MAX:05}")), "the newest");
         assert_eq!(push.lock().recent.changes.len(), CHANGES_MAX);
         let now = clock::now();
-        push.lock().recent.record(key("dev", "x"), now);
+        push.lock().recent.record(config_key("dev", "x"), now);
         assert_eq!(
             push.lock().recent.changes_after_sequence(0, Some(now)).count(),
             CHANGES_MAX,

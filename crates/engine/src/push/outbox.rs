@@ -66,17 +66,17 @@ pub struct Outbox<K> {
     /// Subjects (such as configs) in state `Ready`, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
     /// Keys whose push is waiting for a retry, ordered by retry time. Contains each exactly once.
-    resting: BTreeSet<(Instant, K)>,
+    awaiting_retry: BTreeSet<(Instant, K)>,
     /// Number of pushes that were sent and not yet acknowledged.
     outstanding: usize,
-    /// Number of retries since the last [`Outbox::take_retries`].
+    /// Number of retries since the last [`Outbox::take_retry_count`].
     retried: u64,
     retries: PushRetryPolicy,
 }
 
 #[derive(Debug)]
 struct PendingPush {
-    state: State,
+    state: DeliveryState,
     /// Number of failed pushes since the last acknowledged one.
     failures: u32,
     /// Time of the oldest change that the client has not received.
@@ -84,13 +84,13 @@ struct PendingPush {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum State {
+enum DeliveryState {
     Ready,
     Sent {
         /// Time of the first change since the push was sent.
         marked: Option<Instant>,
     },
-    Resting {
+    Backoff {
         until: Instant,
     },
 }
@@ -99,7 +99,7 @@ enum State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PushFailureAction {
     /// The push is retried later.
-    Rests,
+    RetryLater,
     /// The push has failed too often; the client is considered dead.
     GiveUp,
 }
@@ -116,7 +116,7 @@ impl<K> Outbox<K> {
         Outbox {
             subjects: HashMap::new(),
             ready: VecDeque::new(),
-            resting: BTreeSet::new(),
+            awaiting_retry: BTreeSet::new(),
             outstanding: 0,
             retried: 0,
             retries,
@@ -131,13 +131,13 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
             MapEntry::Vacant(entry) => {
                 self.ready.push_back(entry.key().clone());
                 entry.insert(PendingPush {
-                    state: State::Ready,
+                    state: DeliveryState::Ready,
                     failures: 0,
                     since,
                 });
             }
             MapEntry::Occupied(mut entry) => {
-                if let State::Sent { marked } = &mut entry.get_mut().state {
+                if let DeliveryState::Sent { marked } = &mut entry.get_mut().state {
                     marked.get_or_insert(since);
                 }
             }
@@ -146,15 +146,15 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// Takes the next push to send, with the time of the oldest change that it covers. It counts as unacknowledged from
     /// now on.
-    pub fn take(&mut self) -> Option<(K, Instant)> {
+    pub fn take_next_push(&mut self) -> Option<(K, Instant)> {
         if self.outstanding >= OUTSTANDING_MAX {
             return None;
         }
         while let Some(subject) = self.ready.pop_front() {
             if let Some(found) = self.subjects.get_mut(&subject)
-                && found.state == State::Ready
+                && found.state == DeliveryState::Ready
             {
-                found.state = State::Sent { marked: None };
+                found.state = DeliveryState::Sent { marked: None };
                 self.outstanding += 1;
                 self.retried += u64::from(found.failures > 0);
                 return Some((subject, found.since));
@@ -164,7 +164,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     }
 
     /// Number of retries since the last call, for metrics.
-    pub fn take_retries(&mut self) -> u64 {
+    pub fn take_retry_count(&mut self) -> u64 {
         std::mem::take(&mut self.retried)
     }
 
@@ -173,9 +173,9 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     pub fn mark_pending_after_delay(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
-                self.resting.insert((until, entry.key().clone()));
+                self.awaiting_retry.insert((until, entry.key().clone()));
                 entry.insert(PendingPush {
-                    state: State::Resting { until },
+                    state: DeliveryState::Backoff { until },
                     failures: 0,
                     since,
                 });
@@ -193,14 +193,14 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         let Some(found) = self.subjects.get_mut(subject) else {
             return true;
         };
-        let State::Sent { marked } = found.state else {
+        let DeliveryState::Sent { marked } = found.state else {
             return false;
         };
         self.outstanding -= 1;
         match marked {
             Some(since) => {
                 *found = PendingPush {
-                    state: State::Ready,
+                    state: DeliveryState::Ready,
                     failures: 0,
                     since,
                 };
@@ -214,27 +214,27 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// Records that the push has failed, or that its outcome is unknown.
     pub fn on_failure(&mut self, subject: &K, now: Instant) -> PushFailureAction {
         let Some(found) = self.subjects.get_mut(subject) else {
-            return PushFailureAction::Rests;
+            return PushFailureAction::RetryLater;
         };
-        let State::Sent { .. } = found.state else {
-            return PushFailureAction::Rests;
+        let DeliveryState::Sent { .. } = found.state else {
+            return PushFailureAction::RetryLater;
         };
         self.outstanding -= 1;
         found.failures = found.failures.saturating_add(1);
         let until = now + self.retries.delay(found.failures);
-        found.state = State::Resting { until };
-        self.resting.insert((until, subject.clone()));
+        found.state = DeliveryState::Backoff { until };
+        self.awaiting_retry.insert((until, subject.clone()));
         if found.failures > self.retries.max {
             PushFailureAction::GiveUp
         } else {
-            PushFailureAction::Rests
+            PushFailureAction::RetryLater
         }
     }
 
     /// Cancels an unacknowledged push, so that it no longer counts towards the limit.
     pub fn cancel_sent_push(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
-            && let State::Sent { .. } = found.state
+            && let DeliveryState::Sent { .. } = found.state
         {
             self.outstanding -= 1;
             self.remove(subject);
@@ -253,14 +253,14 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// Makes the pushes whose retry delay has elapsed ready to send.
     pub fn release_due_retries(&mut self, now: Instant) {
-        while let Some((until, _)) = self.resting.first()
+        while let Some((until, _)) = self.awaiting_retry.first()
             && *until <= now
         {
-            let Some((_, subject)) = self.resting.pop_first() else {
+            let Some((_, subject)) = self.awaiting_retry.pop_first() else {
                 return;
             };
             if let Some(found) = self.subjects.get_mut(&subject) {
-                found.state = State::Ready;
+                found.state = DeliveryState::Ready;
                 self.ready.push_back(subject);
             }
         }
@@ -268,7 +268,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// When [`Outbox::release_due_retries`] must be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.resting.first().map(|(until, _)| *until)
+        self.awaiting_retry.first().map(|(until, _)| *until)
     }
 
     /// True if there is nothing to send and nothing unacknowledged.
@@ -283,7 +283,7 @@ mod tests {
     use crate::clock;
 
     fn drain(outbox: &mut Outbox<u32>) -> Vec<u32> {
-        std::iter::from_fn(|| outbox.take().map(|(subject, _)| subject)).collect()
+        std::iter::from_fn(|| outbox.take_next_push().map(|(subject, _)| subject)).collect()
     }
 
     #[tokio::test(start_paused = true)]
@@ -296,9 +296,9 @@ mod tests {
         assert_eq!(drain(&mut outbox), [1, 2]);
         outbox.mark_pending(1, later);
         outbox.mark_pending(1, later + Duration::from_secs(1));
-        assert_eq!(outbox.take(), None, "one is on its way");
+        assert_eq!(outbox.take_next_push(), None, "one is on its way");
         outbox.on_ack(&1);
-        assert_eq!(outbox.take(), Some((1, later)));
+        assert_eq!(outbox.take_next_push(), Some((1, later)));
         outbox.on_ack(&1);
         outbox.on_ack(&1);
         outbox.on_ack(&2);
@@ -311,22 +311,22 @@ mod tests {
         outbox.mark_pending(1, now);
         for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::Rests);
+            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
             let rest = Duration::from_secs(2 * u64::from(failure));
             assert_eq!(outbox.next_deadline(), Some(now + rest));
             outbox.mark_pending(1, now);
             outbox.release_due_retries(now + rest - Duration::from_millis(1));
-            assert_eq!(outbox.take(), None);
+            assert_eq!(outbox.take_next_push(), None);
             now += rest;
             outbox.release_due_retries(now);
         }
         assert_eq!(drain(&mut outbox), [1]);
         assert_eq!(outbox.on_failure(&1, now), PushFailureAction::GiveUp);
         assert_eq!(
-            outbox.take_retries(),
+            outbox.take_retry_count(),
             u64::from(PushRetryPolicy::LINEAR_BACKOFF.max)
         );
-        assert_eq!(outbox.take_retries(), 0);
+        assert_eq!(outbox.take_retry_count(), 0);
     }
 
     #[tokio::test(start_paused = true)]
@@ -335,7 +335,7 @@ mod tests {
         outbox.mark_pending(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::Rests);
+            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
             now += Duration::from_secs(1);
             assert_eq!(outbox.next_deadline(), Some(now));
             outbox.release_due_retries(now);

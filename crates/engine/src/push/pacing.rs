@@ -54,7 +54,7 @@ pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
 
 /// Changed services and their scheduled send times. Does not read the clock.
 #[derive(Debug)]
-pub struct Pacing<K> {
+pub struct PushPacer<K> {
     subjects: HashMap<K, PacingWindow>,
     /// Next deadline of each service. Contains each exactly once.
     timers: BTreeSet<(Instant, K)>,
@@ -66,16 +66,16 @@ struct PacingWindow {
     since: Option<Instant>,
 }
 
-impl<K> Default for Pacing<K> {
-    fn default() -> Pacing<K> {
-        Pacing {
+impl<K> Default for PushPacer<K> {
+    fn default() -> PushPacer<K> {
+        PushPacer {
             subjects: HashMap::new(),
             timers: BTreeSet::new(),
         }
     }
 }
 
-impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
+impl<K: Clone + Eq + Hash + Ord> PushPacer<K> {
     /// Records a change.
     pub fn record_change(&mut self, subject: K, now: Instant) {
         match self.subjects.entry(subject) {
@@ -90,8 +90,8 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
     }
 
     /// Takes the services to push now, with the time of the oldest change of each. The caller must then call
-    /// [`Pacing::record_sent`] for each.
-    pub fn take(&mut self, now: Instant) -> Vec<(K, Instant)> {
+    /// [`PushPacer::record_sent`] for each.
+    pub fn take_due(&mut self, now: Instant) -> Vec<(K, Instant)> {
         let mut due = Vec::new();
         while let Some((at, _)) = self.timers.first()
             && *at <= now
@@ -116,7 +116,7 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         }
     }
 
-    /// When [`Pacing::take`] must be called next.
+    /// When [`PushPacer::take_due`] must be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.first().map(|(at, _)| *at)
     }
@@ -141,41 +141,41 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn first_change_is_sent_immediately_and_last_at_window_end() {
-        let (mut pacing, now) = (Pacing::default(), clock::now());
+        let (mut pacing, now) = (PushPacer::default(), clock::now());
         pacing.record_change("s", now);
-        assert_eq!(pacing.take(now), [("s", now)]);
+        assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_sent("s", now + 100 * MS);
         for ms in 1..100 {
             pacing.record_change("s", now + ms * MS);
-            assert_eq!(pacing.take(now + ms * MS), []);
+            assert_eq!(pacing.take_due(now + ms * MS), []);
         }
         assert_eq!(pacing.next_deadline(), Some(now + 100 * MS));
-        assert_eq!(pacing.take(now + 100 * MS), [("s", now + MS)]);
+        assert_eq!(pacing.take_due(now + 100 * MS), [("s", now + MS)]);
         pacing.record_sent("s", now + 200 * MS);
-        assert_eq!(pacing.take(now + 200 * MS), []);
+        assert_eq!(pacing.take_due(now + 200 * MS), []);
         assert!(pacing.is_empty() && pacing.next_deadline().is_none());
     }
 
     #[tokio::test(start_paused = true)]
     async fn change_during_push_is_sent_afterwards() {
-        let (mut pacing, now) = (Pacing::default(), clock::now());
+        let (mut pacing, now) = (PushPacer::default(), clock::now());
         pacing.record_change("s", now);
-        assert_eq!(pacing.take(now), [("s", now)]);
+        assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_change("s", now + MS);
-        assert_eq!(pacing.take(now + 5 * MS), []);
+        assert_eq!(pacing.take_due(now + 5 * MS), []);
         pacing.record_sent("s", now + 20 * MS);
-        assert_eq!(pacing.take(now + 20 * MS), [("s", now + MS)]);
+        assert_eq!(pacing.take_due(now + 20 * MS), [("s", now + MS)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn services_do_not_wait_for_each_other() {
-        let (mut pacing, now) = (Pacing::default(), clock::now());
+        let (mut pacing, now) = (PushPacer::default(), clock::now());
         pacing.record_change("loud", now);
-        pacing.take(now);
+        pacing.take_due(now);
         pacing.record_sent("loud", now + 500 * MS);
         pacing.record_change("loud", now + MS);
         pacing.record_change("quiet", now + 2 * MS);
-        assert_eq!(pacing.take(now + 2 * MS), [("quiet", now + 2 * MS)]);
+        assert_eq!(pacing.take_due(now + 2 * MS), [("quiet", now + 2 * MS)]);
     }
 
     #[test]

@@ -118,7 +118,7 @@ type PatternScope = (NamespaceId, Option<Box<str>>);
 pub struct FuzzyIndex<K, T> {
     patterns: HashMap<Box<str>, WatchedPattern<K, T>>,
     /// Pattern strings by namespace and group. No list is empty.
-    by_place: HashMap<PatternScope, Vec<Box<str>>>,
+    by_scope: HashMap<PatternScope, Vec<Box<str>>>,
     /// Number of searches so far.
     searches: u64,
 }
@@ -129,9 +129,9 @@ struct WatchedPattern<K, T> {
     /// Watchers by ID.
     watchers: HashMap<u64, T>,
     matched: BTreeSet<K>,
-    knowledge: MatchState<K>,
+    match_state: MatchState<K>,
     /// True if there are more matches than `matched` contains.
-    is_over: bool,
+    is_truncated: bool,
 }
 
 /// Whether the matches of a pattern are known.
@@ -140,7 +140,7 @@ enum MatchState<K> {
     /// The matches are unknown, and no search is in progress.
     None,
     /// One or more searches are in progress. Results of a search with a different number are stale.
-    Sought {
+    Searching {
         search: SearchId,
         /// Names created or deleted since the search began. They override its result.
         touched: HashMap<K, bool>,
@@ -161,7 +161,7 @@ impl<K, T> Default for FuzzyIndex<K, T> {
     fn default() -> FuzzyIndex<K, T> {
         FuzzyIndex {
             patterns: HashMap::new(),
-            by_place: HashMap::new(),
+            by_scope: HashMap::new(),
             searches: 0,
         }
     }
@@ -186,14 +186,14 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         let watched = match self.patterns.entry(text.into()) {
             Entry::Occupied(watched) => watched.into_mut(),
             Entry::Vacant(place) => {
-                let texts = self.by_place.entry(pattern.scope()).or_default();
+                let texts = self.by_scope.entry(pattern.scope()).or_default();
                 texts.push(text.into());
                 place.insert(WatchedPattern {
                     pattern: pattern.clone(),
                     watchers: HashMap::new(),
                     matched: BTreeSet::new(),
-                    knowledge: MatchState::None,
-                    is_over: false,
+                    match_state: MatchState::None,
+                    is_truncated: false,
                 })
             }
         };
@@ -212,10 +212,10 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         }
         let place = watched.pattern.scope();
         self.patterns.remove(text);
-        if let Some(texts) = self.by_place.get_mut(&place) {
+        if let Some(texts) = self.by_scope.get_mut(&place) {
             texts.retain(|other| &**other != text);
             if texts.is_empty() {
-                self.by_place.remove(&place);
+                self.by_scope.remove(&place);
             }
         }
     }
@@ -223,14 +223,14 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
     /// Must be called before a search for matches. `None` if no search is needed or the pattern is not watched.
     pub fn begin_search(&mut self, text: &str) -> Option<SearchId> {
         let watched = self.patterns.get_mut(text)?;
-        match &watched.knowledge {
+        match &watched.match_state {
             MatchState::Found => None,
-            MatchState::Sought { search, .. } => Some(*search),
+            MatchState::Searching { search, .. } => Some(*search),
             MatchState::None => {
                 self.searches += 1;
                 let search = SearchId(self.searches);
                 let touched = HashMap::new();
-                watched.knowledge = MatchState::Sought { search, touched };
+                watched.match_state = MatchState::Searching { search, touched };
                 Some(search)
             }
         }
@@ -242,14 +242,14 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         let Some(watched) = self.patterns.get_mut(text) else {
             return;
         };
-        let MatchState::Sought { search, touched } = &mut watched.knowledge else {
+        let MatchState::Searching { search, touched } = &mut watched.match_state else {
             return;
         };
         if *search != started {
             return;
         }
         // With more results than the limit, the search was not complete.
-        watched.is_over = keys.len() > MATCHES_MAX;
+        watched.is_truncated = keys.len() > MATCHES_MAX;
         watched.matched = keys.into_iter().collect();
         for (key, exists) in std::mem::take(touched) {
             if exists {
@@ -260,15 +260,15 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         }
         while watched.matched.len() > MATCHES_MAX {
             watched.matched.pop_last();
-            watched.is_over = true;
+            watched.is_truncated = true;
         }
-        watched.knowledge = MatchState::Found;
+        watched.match_state = MatchState::Found;
     }
 
     /// Discards all matches, because the state was replaced.
     pub fn clear_matches(&mut self) {
         for watched in self.patterns.values_mut() {
-            watched.knowledge = MatchState::None;
+            watched.match_state = MatchState::None;
         }
     }
 
@@ -277,7 +277,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         let mut watchers = Vec::new();
         for group in [Some(key.group().into()), None] {
             let place = (key.namespace_id(), group);
-            for text in self.by_place.get(&place).into_iter().flatten() {
+            for text in self.by_scope.get(&place).into_iter().flatten() {
                 if let Some(watched) = self.patterns.get_mut(text) {
                     watched.apply_existence_change(key, exists, &mut watchers);
                 }
@@ -292,7 +292,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
             .patterns
             .get(text)
             .filter(|watched| watched.has_search_result())?;
-        Some((&watched.matched, watched.is_over))
+        Some((&watched.matched, watched.is_truncated))
     }
 
     /// All watchers, once for each of their patterns.
@@ -309,36 +309,36 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
 
 impl<K: GroupedKey, T: Clone> WatchedPattern<K, T> {
     fn has_search_result(&self) -> bool {
-        matches!(self.knowledge, MatchState::Found)
+        matches!(self.match_state, MatchState::Found)
     }
 
     fn apply_existence_change(&mut self, key: &K, exists: bool, watchers: &mut Vec<T>) {
         if !self.pattern.matches(key) {
             return;
         }
-        match &mut self.knowledge {
+        match &mut self.match_state {
             // NOTE: changes are not recorded without a search in progress, because the next search may not happen for a
             // long time.
             MatchState::None => {}
-            MatchState::Sought { touched, .. } => {
+            MatchState::Searching { touched, .. } => {
                 touched.insert(key.clone(), exists);
                 if touched.len() > CHANGES_DURING_SEARCH_MAX {
-                    self.knowledge = MatchState::None;
+                    self.match_state = MatchState::None;
                 }
             }
             MatchState::Found if !exists => {
                 self.matched.remove(key);
                 // A match that was omitted because of the limit may now fit, so the next watcher of this
                 // pattern must search again.
-                if self.is_over {
-                    self.knowledge = MatchState::None;
+                if self.is_truncated {
+                    self.match_state = MatchState::None;
                 }
             }
             MatchState::Found if self.matched.len() < MATCHES_MAX => {
                 self.matched.insert(key.clone());
             }
             MatchState::Found if !self.matched.contains(key) => {
-                self.is_over = true;
+                self.is_truncated = true;
                 return;
             }
             MatchState::Found => {}
@@ -352,13 +352,13 @@ mod tests {
     use super::*;
     use domain::model::ConfigKey;
 
-    fn key(namespace: &str, group: &str, data_id: &str) -> ConfigKey {
+    fn config_key(namespace: &str, group: &str, data_id: &str) -> ConfigKey {
         ConfigKey::new(&NamespaceId::new(namespace), group, data_id)
     }
 
     #[test]
     fn pattern_matching_is_compatible_with_java_server() {
-        let app = key("", "g1", "app.yaml");
+        let app = config_key("", "g1", "app.yaml");
         for (text, expected) in [
             ("public>>*>>*", true),
             (">>g1>>app.yaml", true),
@@ -398,7 +398,7 @@ mod tests {
         index.finish_search(text, started, found);
     }
 
-    fn names<'a>(index: &'a FuzzyIndex<ConfigKey, u64>, text: &str) -> Vec<&'a str> {
+    fn matched_names<'a>(index: &'a FuzzyIndex<ConfigKey, u64>, text: &str) -> Vec<&'a str> {
         let (matched, _) = index.matching_names(text).expect("found");
         matched.iter().map(ConfigKey::data_id).collect()
     }
@@ -416,19 +416,19 @@ mod tests {
             watchers.sort_unstable();
             watchers
         };
-        assert_eq!(notified(&mut index, key("", "g", "a1"), true), [1, 2, 3]);
-        assert_eq!(notified(&mut index, key("", "g", "b1"), true), [1, 3]);
-        assert_eq!(notified(&mut index, key("", "h", "a1"), true), [2]);
-        assert_eq!(notified(&mut index, key("dev", "g", "a1"), true), [0; 0]);
+        assert_eq!(notified(&mut index, config_key("", "g", "a1"), true), [1, 2, 3]);
+        assert_eq!(notified(&mut index, config_key("", "g", "b1"), true), [1, 3]);
+        assert_eq!(notified(&mut index, config_key("", "h", "a1"), true), [2]);
+        assert_eq!(notified(&mut index, config_key("dev", "g", "a1"), true), [0; 0]);
         let (matched, is_over) = index.matching_names("public>>g>>*").expect("found");
         assert_eq!((matched.len(), is_over), (2, false));
-        assert_eq!(notified(&mut index, key("", "g", "a1"), false), [1, 2, 3]);
+        assert_eq!(notified(&mut index, config_key("", "g", "a1"), false), [1, 2, 3]);
         assert_eq!(index.matching_names("public>>*>>a*").expect("found").0.len(), 1);
         for watcher in [1, 3] {
             index.unwatch("public>>g>>*", watcher);
         }
         index.unwatch("public>>*>>a*", 2);
-        assert!(index.is_empty() && index.by_place.is_empty());
+        assert!(index.is_empty() && index.by_scope.is_empty());
     }
 
     #[test]
@@ -437,10 +437,10 @@ mod tests {
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
         let started = index.begin_search(text).expect("nobody has looked");
-        index.record_change(&key("", "g", "new"), true);
-        index.record_change(&key("", "g", "old"), false);
-        index.finish_search(text, started, vec![key("", "g", "old"), key("", "g", "same")]);
-        assert_eq!(names(&index, text), ["new", "same"]);
+        index.record_change(&config_key("", "g", "new"), true);
+        index.record_change(&config_key("", "g", "old"), false);
+        index.finish_search(text, started, vec![config_key("", "g", "old"), config_key("", "g", "same")]);
+        assert_eq!(matched_names(&index, text), ["new", "same"]);
     }
 
     #[test]
@@ -449,11 +449,11 @@ mod tests {
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1) && watch(&mut index, text, 2));
         let (fast, slow) = (index.begin_search(text), index.begin_search(text));
-        let seen = vec![key("", "g", "a")];
+        let seen = vec![config_key("", "g", "a")];
         index.finish_search(text, fast.expect("a search"), seen.clone());
-        index.record_change(&key("", "g", "b"), true);
+        index.record_change(&config_key("", "g", "b"), true);
         index.finish_search(text, slow.expect("a search"), seen);
-        assert_eq!(names(&index, text), ["a", "b"]);
+        assert_eq!(matched_names(&index, text), ["a", "b"]);
     }
 
     #[test]
@@ -463,18 +463,18 @@ mod tests {
         assert!(watch(&mut index, text, 1));
         let before = index.begin_search(text).expect("a search");
         index.clear_matches();
-        index.finish_search(text, before, vec![key("", "g", "gone")]);
+        index.finish_search(text, before, vec![config_key("", "g", "gone")]);
         assert_eq!(index.matching_names(text), None);
         let after = index.begin_search(text).expect("a search");
-        index.finish_search(text, before, vec![key("", "g", "gone")]);
+        index.finish_search(text, before, vec![config_key("", "g", "gone")]);
         assert_eq!(index.matching_names(text), None);
-        index.finish_search(text, after, vec![key("", "g", "here")]);
-        assert_eq!(names(&index, text), ["here"]);
+        index.finish_search(text, after, vec![config_key("", "g", "here")]);
+        assert_eq!(matched_names(&index, text), ["here"]);
         // A stale result is also ignored if the pattern was removed and added again during the search.
         index.unwatch(text, 1);
         assert!(watch(&mut index, text, 2));
         assert!(index.begin_search(text).is_some());
-        index.finish_search(text, after, vec![key("", "g", "gone")]);
+        index.finish_search(text, after, vec![config_key("", "g", "gone")]);
         assert_eq!(index.matching_names(text), None);
     }
 
@@ -483,19 +483,19 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
-        let kept = |index: &FuzzyIndex<ConfigKey, u64>| match &index.patterns[text].knowledge {
-            MatchState::Sought { touched, .. } => touched.len(),
+        let kept = |index: &FuzzyIndex<ConfigKey, u64>| match &index.patterns[text].match_state {
+            MatchState::Searching { touched, .. } => touched.len(),
             MatchState::None | MatchState::Found => 0,
         };
         assert_eq!(
-            index.record_change(&key("", "g", "a"), true),
+            index.record_change(&config_key("", "g", "a"), true),
             [1],
             "it is told all the same"
         );
         assert_eq!(kept(&index), 0);
         let slow = index.begin_search(text).expect("a search");
         for number in 0..=CHANGES_DURING_SEARCH_MAX {
-            index.record_change(&key("", "g", &number.to_string()), true);
+            index.record_change(&config_key("", "g", &number.to_string()), true);
             assert!(kept(&index) <= CHANGES_DURING_SEARCH_MAX);
         }
         index.finish_search(text, slow, vec![]);
@@ -513,10 +513,10 @@ mod tests {
         assert!(watch(&mut index, text, 1));
         let started = index.begin_search(text).expect("a search");
         let all: Vec<_> = (0..=MATCHES_MAX)
-            .map(|n| key("", "g", &format!("d{n:03}")))
+            .map(|n| config_key("", "g", &format!("d{n:03}")))
             .collect();
-        index.record_change(&key("", "g", "d001"), false);
-        index.record_change(&key("", "g", "d002"), false);
+        index.record_change(&config_key("", "g", "d001"), false);
+        index.record_change(&config_key("", "g", "d002"), false);
         index.finish_search(text, started, all);
         assert_eq!(
             index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
@@ -530,19 +530,19 @@ mod tests {
         let text = "public>>g>>*";
         watch(&mut index, text, 1);
         let all: Vec<_> = (0..MATCHES_MAX)
-            .map(|n| key("", "g", &format!("d{n:03}")))
+            .map(|n| config_key("", "g", &format!("d{n:03}")))
             .collect();
         search(&mut index, text, all);
         assert_eq!(
             index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, false))
         );
-        assert_eq!(index.record_change(&key("", "g", "more"), true), [0; 0]);
+        assert_eq!(index.record_change(&config_key("", "g", "more"), true), [0; 0]);
         assert_eq!(
             index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, true))
         );
-        assert_eq!(index.record_change(&key("", "g", "d001"), false), [1]);
+        assert_eq!(index.record_change(&config_key("", "g", "d001"), false), [1]);
         assert_eq!(
             index.matching_names(text),
             None,

@@ -24,33 +24,33 @@ const SUBJECTS_MAX: usize = 10_000;
 
 /// Schedules repeated notifications (reminders) for configs that a client has not read since it was notified.
 #[derive(Debug)]
-pub struct Reminders<K> {
-    subjects: HashMap<K, Reminder>,
+pub struct RenotifySchedule<K> {
+    subjects: HashMap<K, RenotifyState>,
     /// When each reminder is due. Reminders that are being sent are not included.
     timers: BTreeSet<(Instant, K)>,
     /// No reminder is sent before this time.
-    rests_until: Option<Instant>,
+    throttled_until: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
-struct Reminder {
+struct RenotifyState {
     /// Number of reminders so far.
     times: u32,
     /// `None` while a reminder is being sent.
     due: Option<Instant>,
 }
 
-impl<K> Default for Reminders<K> {
-    fn default() -> Reminders<K> {
-        Reminders {
+impl<K> Default for RenotifySchedule<K> {
+    fn default() -> RenotifySchedule<K> {
+        RenotifySchedule {
             subjects: HashMap::new(),
             timers: BTreeSet::new(),
-            rests_until: None,
+            throttled_until: None,
         }
     }
 }
 
-impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
+impl<K: Clone + Eq + Hash + Ord> RenotifySchedule<K> {
     /// Records that the client has acknowledged a notification or reminder.
     pub fn on_ack(&mut self, subject: &K, now: Instant) {
         if self.subjects.len() >= SUBJECTS_MAX && !self.subjects.contains_key(subject) {
@@ -79,16 +79,16 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
         }
         if self.subjects.is_empty() {
             // Releases the memory: most clients get no notifications for hours.
-            *self = Reminders {
-                rests_until: self.rests_until,
-                ..Reminders::default()
+            *self = RenotifySchedule {
+                throttled_until: self.throttled_until,
+                ..RenotifySchedule::default()
             };
         }
     }
 
     /// Takes the next config whose notification may have to be repeated. The caller must then call
-    /// [`Reminders::on_ack`] or [`Reminders::cancel`].
-    pub fn take(&mut self, now: Instant) -> Option<K> {
+    /// [`RenotifySchedule::on_ack`] or [`RenotifySchedule::cancel`].
+    pub fn take_due(&mut self, now: Instant) -> Option<K> {
         if self.next_deadline()? > now {
             return None;
         }
@@ -102,13 +102,13 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
 
     /// Records that a reminder was sent, which delays the next one.
     pub fn throttle(&mut self, now: Instant) {
-        self.rests_until = Some(now + REMINDER_SPACING);
+        self.throttled_until = Some(now + REMINDER_SPACING);
     }
 
-    /// When [`Reminders::take`] must be called next.
+    /// When [`RenotifySchedule::take_due`] must be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
         let (first, _) = self.timers.first()?;
-        Some(self.rests_until.map_or(*first, |until| until.max(*first)))
+        Some(self.throttled_until.map_or(*first, |until| until.max(*first)))
     }
 }
 
@@ -119,13 +119,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn reminders_back_off_and_stop() {
-        let (mut reminders, mut now) = (Reminders::default(), clock::now());
+        let (mut reminders, mut now) = (RenotifySchedule::default(), clock::now());
         reminders.on_ack(&1, now);
         for times in 0..REMINDERS_MAX {
             let due = now + FIRST_REMINDER_DELAY * 2_u32.pow(times);
             assert_eq!(reminders.next_deadline(), Some(due));
-            assert_eq!(reminders.take(due - Duration::from_millis(1)), None);
-            assert_eq!(reminders.take(due), Some(1));
+            assert_eq!(reminders.take_due(due - Duration::from_millis(1)), None);
+            assert_eq!(reminders.take_due(due), Some(1));
             assert_eq!(reminders.next_deadline(), None, "it is on its way");
             reminders.throttle(due);
             now = due + Duration::from_millis(3);
@@ -137,40 +137,40 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn new_change_resets_reminder_count() {
-        let (mut reminders, now) = (Reminders::default(), clock::now());
+        let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for _ in 0..10 {
             reminders.on_ack(&1, now);
-            assert_eq!(reminders.take(now + FIRST_REMINDER_DELAY), Some(1));
+            assert_eq!(reminders.take_due(now + FIRST_REMINDER_DELAY), Some(1));
             reminders.cancel(&1);
         }
         reminders.on_ack(&1, now);
         reminders.on_ack(&1, now + FIRST_REMINDER_DELAY);
         assert_eq!(
-            reminders.take(now + FIRST_REMINDER_DELAY),
+            reminders.take_due(now + FIRST_REMINDER_DELAY),
             None,
             "told of another change meanwhile"
         );
-        assert_eq!(reminders.take(now + 2 * FIRST_REMINDER_DELAY), Some(1));
+        assert_eq!(reminders.take_due(now + 2 * FIRST_REMINDER_DELAY), Some(1));
     }
 
     #[tokio::test(start_paused = true)]
     async fn reminders_are_sent_one_at_a_time() {
-        let (mut reminders, now) = (Reminders::default(), clock::now());
+        let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for subject in 0..3 {
             reminders.on_ack(&subject, now);
         }
         let mut at = now + FIRST_REMINDER_DELAY;
         for subject in 0..3 {
-            assert_eq!(reminders.take(at), Some(subject));
+            assert_eq!(reminders.take_due(at), Some(subject));
             reminders.throttle(at);
-            assert_eq!(reminders.take(at), None);
+            assert_eq!(reminders.take_due(at), None);
             at += REMINDER_SPACING;
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn pending_reminders_are_bounded() {
-        let (mut reminders, now) = (Reminders::default(), clock::now());
+        let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for subject in 0..SUBJECTS_MAX + 10 {
             reminders.on_ack(&subject, now);
         }

@@ -8,10 +8,10 @@ use std::task::Poll;
 ///
 /// All of them are polled together. There is rarely more than one, and never more than `outbox::OUTSTANDING_MAX`. A
 /// separate task for each would cost more than the push itself.
-pub struct RunningPushes<K>(Vec<(K, Push)>);
+pub struct RunningPushes<K>(Vec<(K, PushFuture)>);
 
 /// Completes with true if the client has acknowledged the push.
-type Push = Pin<Box<dyn Future<Output = bool> + Send>>;
+type PushFuture = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 impl<K> Default for RunningPushes<K> {
     fn default() -> RunningPushes<K> {

@@ -59,9 +59,9 @@ pub type UdpNotification = (ServiceKey, UdpTarget);
 #[derive(Debug, Default)]
 pub struct UdpPush {
     subscribers: Mutex<Subscribers>,
-    /// Services that have changed since the last [`UdpPush::take`]. They have a separate lock, because it is acquired
+    /// Services that have changed since the last [`UdpPush::take_due`]. They have a separate lock, because it is acquired
     /// under the registry lock.
-    noted: Mutex<HashSet<ServiceKey>>,
+    changed_services: Mutex<HashSet<ServiceKey>>,
     /// Number of subscriptions. If it is 0, the usual case, changes are not recorded.
     count: AtomicUsize,
     changed: Notify,
@@ -73,7 +73,7 @@ impl UdpPush {
         if self.count.load(Ordering::Acquire) == 0 || seeded::is_enabled(Bug::NeverNotified) {
             return;
         }
-        let mut noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut noted = self.changed_services.lock().unwrap_or_else(PoisonError::into_inner);
         for event in events {
             if let RegistryEvent::Changed { service, .. } = event {
                 noted.insert(service.clone());
@@ -107,7 +107,7 @@ impl UdpPush {
         let all = subscribers.services.get(service).into_iter().flatten();
         let living = all.filter(|(_, one)| one.expires > now);
         living
-            .map(|(target, one)| (target.clone(), one.who.clone()))
+            .map(|(target, one)| (target.clone(), one.client.clone()))
             .collect()
     }
 
@@ -120,7 +120,7 @@ impl UdpPush {
     }
 
     /// Number of subscriptions.
-    pub fn count(&self) -> usize {
+    pub fn subscription_count(&self) -> usize {
         self.count.load(Ordering::Acquire)
     }
 
@@ -132,20 +132,20 @@ impl UdpPush {
         self.changed.notified().await;
     }
 
-    /// When [`UdpPush::take`] must be called next.
+    /// When [`UdpPush::take_due`] must be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.lock().due.first().map(|(at, _)| *at)
     }
 
     /// Takes at most `limit` notifications to send, and the number of datagrams whose acknowledgement did not arrive in
     /// time.
-    pub fn take(&self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
-        let noted = std::mem::take(&mut *self.noted.lock().unwrap_or_else(PoisonError::into_inner));
+    pub fn take_due(&self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
+        let noted = std::mem::take(&mut *self.changed_services.lock().unwrap_or_else(PoisonError::into_inner));
         let mut subscribers = self.lock();
         for service in noted {
             subscribers.mark_service_changed(now, &service);
         }
-        subscribers.take(now, limit)
+        subscribers.take_due(now, limit)
     }
 
     /// Records that a datagram was sent. `reference` identifies it in the acknowledgement.
@@ -179,17 +179,17 @@ struct Subscribers {
     /// Subscribers ordered by their next deadline ([`Subscriber::due`]).
     due: BTreeSet<(Instant, UdpNotification)>,
     /// Datagrams that were not acknowledged yet.
-    under_way: HashMap<(SocketAddr, u64), UdpNotification>,
+    unacknowledged: HashMap<(SocketAddr, u64), UdpNotification>,
 }
 
 #[derive(Debug)]
 struct Subscriber {
-    who: UdpClientInfo,
+    client: UdpClientInfo,
     expires: Instant,
     sent: Option<Instant>,
     /// True if a change was not sent yet.
-    is_behind: bool,
-    under_way: Option<SentDatagram>,
+    has_unsent_change: bool,
+    unacknowledged: Option<SentDatagram>,
     /// The subscriber's next deadline; must equal its entry in [`Subscribers::due`].
     due: Option<Instant>,
 }
@@ -207,7 +207,7 @@ impl Subscribers {
         now: Instant,
         service: &ServiceKey,
         target: UdpTarget,
-        who: UdpClientInfo,
+        client: UdpClientInfo,
     ) -> bool {
         let expires = now + SUBSCRIPTION_TTL;
         let known = self.services.get_mut(service);
@@ -221,11 +221,11 @@ impl Subscribers {
             return false;
         }
         let fresh = Subscriber {
-            who,
+            client,
             expires,
             sent: None,
-            is_behind: false,
-            under_way: None,
+            has_unsent_change: false,
+            unacknowledged: None,
             due: None,
         };
         self.services
@@ -242,13 +242,13 @@ impl Subscribers {
             return;
         };
         for (target, one) in targets {
-            one.is_behind = true;
+            one.has_unsent_change = true;
             let at = one.sent.map_or(now, |sent| now.max(sent + MIN_PUSH_INTERVAL));
-            schedule(&mut self.due, service, target, one, Some(at));
+            set_deadline(&mut self.due, service, target, one, Some(at));
         }
     }
 
-    fn take(&mut self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
+    fn take_due(&mut self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
         let (mut taken, mut given_up) = (Vec::new(), 0);
         while taken.len() < limit {
             match self.due.first() {
@@ -267,13 +267,13 @@ impl Subscribers {
                 self.remove(&service, &target);
                 continue;
             }
-            let tries = one.under_way.map_or(0, |under_way| under_way.tries);
-            if one.is_behind || tries < SEND_ATTEMPTS_MAX {
+            let tries = one.unacknowledged.map_or(0, |in_flight| in_flight.tries);
+            if one.has_unsent_change || tries < SEND_ATTEMPTS_MAX {
                 taken.push((service, target));
             } else {
                 given_up += 1;
-                if let Some(over) = one.under_way.take() {
-                    self.under_way.remove(&(target.address, over.reference));
+                if let Some(over) = one.unacknowledged.take() {
+                    self.unacknowledged.remove(&(target.address, over.reference));
                 }
             }
         }
@@ -285,32 +285,32 @@ impl Subscribers {
         let Some(one) = targets.and_then(|targets| targets.get_mut(target)) else {
             return;
         };
-        let before = one.under_way.take();
+        let before = one.unacknowledged.take();
         if let Some(before) = before {
-            self.under_way.remove(&(target.address, before.reference));
+            self.unacknowledged.remove(&(target.address, before.reference));
         }
         // A new change resets the attempt count; otherwise this is a retransmission.
-        let tries = before.map_or(0, |before| if one.is_behind { 0 } else { before.tries }) + 1;
-        one.is_behind = false;
+        let tries = before.map_or(0, |before| if one.has_unsent_change { 0 } else { before.tries }) + 1;
+        one.has_unsent_change = false;
         one.sent = Some(now);
-        one.under_way = Some(SentDatagram {
+        one.unacknowledged = Some(SentDatagram {
             reference,
             since: now,
             tries,
         });
-        self.under_way
+        self.unacknowledged
             .insert((target.address, reference), (service.clone(), target.clone()));
-        schedule(&mut self.due, service, target, one, Some(now + ACK_TIMEOUT));
+        set_deadline(&mut self.due, service, target, one, Some(now + ACK_TIMEOUT));
     }
 
     fn on_ack(&mut self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
-        let (service, target) = self.under_way.remove(&(from, reference))?;
+        let (service, target) = self.unacknowledged.remove(&(from, reference))?;
         let one = self.services.get_mut(&service)?.get_mut(&target)?;
-        let under_way = one.under_way.take()?;
-        if !one.is_behind {
-            schedule(&mut self.due, &service, &target, one, None);
+        let in_flight = one.unacknowledged.take()?;
+        if !one.has_unsent_change {
+            set_deadline(&mut self.due, &service, &target, one, None);
         }
-        Some(now.saturating_duration_since(under_way.since))
+        Some(now.saturating_duration_since(in_flight.since))
     }
 
     fn sweep(&mut self, now: Instant) {
@@ -334,9 +334,9 @@ impl Subscribers {
         let Some(mut one) = targets.remove(target) else {
             return;
         };
-        schedule(&mut self.due, service, target, &mut one, None);
-        if let Some(under_way) = one.under_way {
-            self.under_way.remove(&(target.address, under_way.reference));
+        set_deadline(&mut self.due, service, target, &mut one, None);
+        if let Some(in_flight) = one.unacknowledged {
+            self.unacknowledged.remove(&(target.address, in_flight.reference));
         }
         if targets.is_empty() {
             self.services.remove(service);
@@ -353,7 +353,7 @@ impl Subscribers {
 }
 
 /// Changes the next deadline of a subscriber.
-fn schedule(
+fn set_deadline(
     due: &mut BTreeSet<(Instant, UdpNotification)>,
     service: &ServiceKey,
     target: &UdpTarget,
@@ -377,11 +377,11 @@ mod tests {
     use domain::model::NamespaceId;
     use domain::naming::Stamp;
 
-    fn service(name: &str) -> ServiceKey {
+    fn service_key(name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", name)
     }
 
-    fn target(port: u16) -> UdpTarget {
+    fn udp_target(port: u16) -> UdpTarget {
         UdpTarget {
             address: SocketAddr::from(([10, 0, 0, 1], port)),
             clusters: "".into(),
@@ -390,13 +390,13 @@ mod tests {
 
     fn change(push: &UdpPush, name: &str) {
         push.on_events(&[RegistryEvent::Changed {
-            service: service(name),
+            service: service_key(name),
             stamp: Stamp(1),
         }]);
     }
 
     fn subscribe(push: &UdpPush, now: Instant, name: &str, port: u16) {
-        assert!(push.subscribe(now, &service(name), target(port), UdpClientInfo::default()));
+        assert!(push.subscribe(now, &service_key(name), udp_target(port), UdpClientInfo::default()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -406,23 +406,23 @@ mod tests {
         change(&push, "s");
         subscribe(&push, start, "s", 1);
         subscribe(&push, start, "other", 2);
-        assert_eq!(push.take(start, 10), (vec![], 0), "nothing has changed since");
+        assert_eq!(push.take_due(start, 10), (vec![], 0), "nothing has changed since");
         change(&push, "s");
-        let (due, _) = push.take(start, 10);
-        assert_eq!(due, [(service("s"), target(1))]);
+        let (due, _) = push.take_due(start, 10);
+        assert_eq!(due, [(service_key("s"), udp_target(1))]);
         push.record_sent(start, &due[0], 7);
         let soon = start + Duration::from_millis(10);
-        assert!(push.on_ack(soon, target(2).address, 7).is_none(), "another's");
-        assert!(push.on_ack(soon, target(1).address, 8).is_none());
-        let took = push.on_ack(soon, target(1).address, 7);
+        assert!(push.on_ack(soon, udp_target(2).address, 7).is_none(), "another's");
+        assert!(push.on_ack(soon, udp_target(1).address, 8).is_none());
+        let took = push.on_ack(soon, udp_target(1).address, 7);
         assert_eq!(took, Some(Duration::from_millis(10)));
         assert_eq!(push.next_deadline(), None);
         for _ in 0..3 {
             change(&push, "s");
-            assert_eq!(push.take(soon, 10).0, []);
+            assert_eq!(push.take_due(soon, 10).0, []);
         }
         assert_eq!(push.next_deadline(), Some(start + MIN_PUSH_INTERVAL));
-        assert_eq!(push.take(start + MIN_PUSH_INTERVAL, 10).0.len(), 1);
+        assert_eq!(push.take_due(start + MIN_PUSH_INTERVAL, 10).0.len(), 1);
     }
 
     #[tokio::test(start_paused = true)]
@@ -431,21 +431,21 @@ mod tests {
         let start = clock::now();
         subscribe(&push, start, "s", 1);
         change(&push, "s");
-        let (due, _) = push.take(start, 10);
+        let (due, _) = push.take_due(start, 10);
         push.record_sent(start, &due[0], 1);
         let second = start + ACK_TIMEOUT;
-        assert_eq!(push.take(second - Duration::from_millis(1), 10), (vec![], 0));
-        let (again, _) = push.take(second, 10);
+        assert_eq!(push.take_due(second - Duration::from_millis(1), 10), (vec![], 0));
+        let (again, _) = push.take_due(second, 10);
         assert_eq!(again, due);
         push.record_sent(second, &again[0], 2);
-        assert!(push.on_ack(second, target(1).address, 1).is_none(), "too late");
+        assert!(push.on_ack(second, udp_target(1).address, 1).is_none(), "too late");
         subscribe(&push, second, "s", 1);
-        let (none, given_up) = push.take(second + ACK_TIMEOUT, 10);
+        let (none, given_up) = push.take_due(second + ACK_TIMEOUT, 10);
         assert_eq!((none, given_up), (vec![], 1));
         assert_eq!(push.next_deadline(), None);
         change(&push, "s");
         assert_eq!(
-            push.take(second + ACK_TIMEOUT, 10).0.len(),
+            push.take_due(second + ACK_TIMEOUT, 10).0.len(),
             1,
             "the next change is told"
         );
@@ -459,17 +459,17 @@ mod tests {
         subscribe(&push, start, "s", 2);
         let later = start + Duration::from_secs(10);
         subscribe(&push, later, "s", 2);
-        assert_eq!(push.count(), 2, "a renewal is not another one");
+        assert_eq!(push.subscription_count(), 2, "a renewal is not another one");
         let end = start + SUBSCRIPTION_TTL;
-        let living = push.service_subscribers(end, &service("s"));
-        assert_eq!(living, [(target(2), UdpClientInfo::default())]);
+        let living = push.service_subscribers(end, &service_key("s"));
+        assert_eq!(living, [(udp_target(2), UdpClientInfo::default())]);
         change(&push, "s");
-        assert_eq!(push.take(end, 10).0, [(service("s"), target(2))]);
+        assert_eq!(push.take_due(end, 10).0, [(service_key("s"), udp_target(2))]);
         push.sweep(later + SUBSCRIPTION_TTL);
-        assert_eq!(push.count(), 0);
+        assert_eq!(push.subscription_count(), 0);
         let subscribers = push.lock();
         assert!(subscribers.services.is_empty() && subscribers.by_address.is_empty());
-        assert!(subscribers.due.is_empty() && subscribers.under_way.is_empty());
+        assert!(subscribers.due.is_empty() && subscribers.unacknowledged.is_empty());
     }
 
     #[tokio::test(start_paused = true)]
@@ -479,14 +479,14 @@ mod tests {
         for port in 0..SUBSCRIPTIONS_PER_ADDRESS_MAX as u16 {
             subscribe(&push, now, "s", port);
         }
-        let one_more = push.subscribe(now, &service("s"), target(60_000), UdpClientInfo::default());
+        let one_more = push.subscribe(now, &service_key("s"), udp_target(60_000), UdpClientInfo::default());
         assert!(!one_more);
         let other = UdpTarget {
             address: SocketAddr::from(([10, 0, 0, 2], 1)),
             clusters: "".into(),
         };
-        assert!(push.subscribe(now, &service("s"), other, UdpClientInfo::default()));
+        assert!(push.subscribe(now, &service_key("s"), other, UdpClientInfo::default()));
         change(&push, "s");
-        assert_eq!(push.take(now, 64).0.len(), 64, "as many as asked for");
+        assert_eq!(push.take_due(now, 64).0.len(), 64, "as many as asked for");
     }
 }

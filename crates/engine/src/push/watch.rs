@@ -99,6 +99,6 @@ impl Drop for Watch {
         }
         let mut shared = self.push.lock();
         shared.long_polls -= usize::from(self.watcher.id().is_empty());
-        shared.listeners.remove(self.id);
+        shared.listeners.remove_watcher(self.id);
     }
 }

@@ -100,13 +100,13 @@ impl Eq for Access {}
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
         "auto" => Ok(Guarded::FromFirstAdministrator),
-        text => value::boolean(text)
+        text => value::parse_boolean(text)
             .map(auth_requirement)
             .map_err(|_| "expected auto, true or false".to_owned()),
     };
     let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
         "observe" => Ok(Guarded::FromFirstAdministrator),
-        text => value::boolean(text)
+        text => value::parse_boolean(text)
             .map(auth_requirement)
             .map_err(|_| "expected observe, true or false".to_owned()),
     };
@@ -122,35 +122,35 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     };
     let seconds = |text: &str| value::parse_integer_in_range(text, 60, 31_536_000);
     let strong_passwords = sources
-        .take_optional("RNACOS_PASSWORD_POLICY", policy)
+        .read_optional("RNACOS_PASSWORD_POLICY", policy)
         .unwrap_or(true);
-    let access = sources.take("RNACOS_ENABLE_CONSOLE_AUTH", value::boolean, || true);
-    let token_ttl = sources.take("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
-    let console_ttl = sources.take("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);
-    let failures = sources.take(
+    let access = sources.read_or_default("RNACOS_ENABLE_CONSOLE_AUTH", value::parse_boolean, || true);
+    let token_ttl = sources.read_or_default("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
+    let console_ttl = sources.read_or_default("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);
+    let failures = sources.read_or_default(
         "RNACOS_LOGIN_FAILURES_PER_MINUTE",
         value::parse_positive_integer,
         || 5,
     );
-    let audit_days = sources.take("RNACOS_AUDIT_DAYS", value::parse_positive_integer, || {
+    let audit_days = sources.read_or_default("RNACOS_AUDIT_DAYS", value::parse_positive_integer, || {
         super::AUDIT_DAYS_DEFAULT.into()
     });
     Access {
-        applications: sources.take_optional("RNACOS_ENABLE_OPEN_API_AUTH", applications),
-        administration: sources.take("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
+        applications: sources.read_optional("RNACOS_ENABLE_OPEN_API_AUTH", applications),
+        administration: sources.read_or_default("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
             Guarded::FromFirstAdministrator
         }),
         access: access || !is_local,
         open_access_refused: !access && !is_local,
-        first_administrator: first_administrator(sources),
-        token_keys: sources.take_optional("RNACOS_TOKEN_SECRET_KEY", keys),
+        first_administrator: read_first_administrator(sources),
+        token_keys: sources.read_optional("RNACOS_TOKEN_SECRET_KEY", keys),
         token_ttl_s: u32::try_from(token_ttl).unwrap_or(u32::MAX),
         console_ttl_s: u32::try_from(console_ttl).unwrap_or(u32::MAX),
         failures_per_minute: u32::try_from(failures).unwrap_or(u32::MAX),
         audit_days: u32::try_from(audit_days).unwrap_or(u32::MAX),
         strong_passwords,
-        ai_is_public: sources.take("RNACOS_AI_PUBLIC", value::boolean, || false),
-        server_identity: server_identity(sources, strong_passwords),
+        ai_is_public: sources.read_or_default("RNACOS_AI_PUBLIC", value::parse_boolean, || false),
+        server_identity: read_server_identity(sources, strong_passwords),
         company: external_auth::read(sources),
     }
 }
@@ -159,8 +159,8 @@ fn auth_requirement(always: bool) -> Guarded {
     if always { Guarded::Always } else { Guarded::Never }
 }
 
-fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
-    let user = sources.take_optional("RNACOS_INIT_ADMIN_USERNAME", value::parse_string);
+fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
+    let user = sources.read_optional("RNACOS_INIT_ADMIN_USERNAME", value::parse_string);
     if user.is_some() && !sources.is_set(ADMIN_PASSWORD_SETTING) {
         sources.report_error(
             ADMIN_PASSWORD_SETTING,
@@ -169,7 +169,7 @@ fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     }
     // A node that has already run with a password of invalid length still starts, and ignores the password.
     let is_new = !sources.existing_data().has_data;
-    let password = sources.take_secret(ADMIN_PASSWORD_SETTING, |text| {
+    let password = sources.read_secret(ADMIN_PASSWORD_SETTING, |text| {
         match PasswordHash::check_size(text) {
             Err(error) if is_new => Err(error.to_string()),
             _ => Ok(Secret::new(text.to_owned())),
@@ -182,9 +182,9 @@ fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     Some((user.unwrap_or_else(|| "nacos".to_owned()), password))
 }
 
-fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(String, Secret)> {
-    let header = sources.take_optional("RNACOS_SERVER_IDENTITY_KEY", value::parse_string);
-    let value = sources.take_secret("RNACOS_SERVER_IDENTITY_VALUE", |text| {
+fn read_server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(String, Secret)> {
+    let header = sources.read_optional("RNACOS_SERVER_IDENTITY_KEY", value::parse_string);
+    let value = sources.read_secret("RNACOS_SERVER_IDENTITY_VALUE", |text| {
         Ok(Secret::new(text.to_owned()))
     });
     if header.is_some() != value.is_some() {

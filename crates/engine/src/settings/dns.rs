@@ -25,15 +25,15 @@ pub struct Dns {
 
 /// Reads the DNS settings; `None` if there is no DNS port.
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
-    let port = sources.take("RNACOS_DNS_PORT", value::port, || 0);
-    let host = sources.take("RNACOS_DNS_HOST", value::ip, || IpAddr::V4(Ipv4Addr::LOCALHOST));
-    let namespaces = sources.take_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
-    let ttl_s = sources.take(
+    let port = sources.read_or_default("RNACOS_DNS_PORT", value::parse_port, || 0);
+    let host = sources.read_or_default("RNACOS_DNS_HOST", value::parse_ip_address, || IpAddr::V4(Ipv4Addr::LOCALHOST));
+    let namespaces = sources.read_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
+    let ttl_s = sources.read_or_default(
         "RNACOS_DNS_TTL",
         |text| value::parse_integer_in_range(text, 0, 3_600),
         || 5,
     );
-    let suffix = sources.take("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
+    let suffix = sources.read_or_default("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
     if port == 0 {
         let others = [
             "RNACOS_DNS_HOST",

@@ -28,7 +28,7 @@ pub struct EnvFile {
     /// The values by name.
     pub values: BTreeMap<String, String>,
     /// Warnings about probably unintended values. Each begins with its line number.
-    pub remarks: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Parses a file. If a name occurs twice, the last value wins. Every malformed line is reported, not only the first.
@@ -41,7 +41,7 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     let mut errors = Vec::new();
     let bytes = from_utf16(bytes);
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-    for (line, bytes) in (1..).zip(lines(bytes)) {
+    for (line, bytes) in (1..).zip(split_lines(bytes)) {
         let setting = match parse_line(bytes) {
             Ok(Some(setting)) => setting,
             Ok(None) => continue,
@@ -50,13 +50,13 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
                 continue;
             }
         };
-        let Setting { name, value, .. } = &setting;
+        let Assignment { name, value, .. } = &setting;
         if let Some(doubt) = setting.warning() {
-            file.remarks.push(format!("line {line}: {doubt}"));
+            file.warnings.push(format!("line {line}: {doubt}"));
         }
         if let Some(before) = lines_of.insert(name.clone(), line) {
             let remark = format!("line {line}: {name} is also set on line {before}: the last value is used");
-            file.remarks.push(remark);
+            file.warnings.push(remark);
         }
         file.values.insert(name.clone(), value.clone());
     }
@@ -80,7 +80,7 @@ fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Splits the input into lines, without their terminators: `\n`, `\r\n` or `\r`.
-fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn split_lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {
         let text = rest.take()?;
@@ -95,17 +95,17 @@ fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// A line that assigns a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Setting {
+struct Assignment {
     name: String,
     value: String,
     /// Whether the value is quoted in a way that makes a `$` clearly literal.
     plain: bool,
 }
 
-impl Setting {
+impl Assignment {
     /// Returns a warning if the value is probably unintended. The warning omits the value, which may be a secret.
     fn warning(&self) -> Option<String> {
-        let Setting { name, value, plain } = self;
+        let Assignment { name, value, plain } = self;
         table::find(name)?;
         if value.starts_with(CURLY_QUOTES) || value.ends_with(CURLY_QUOTES) {
             return Some(format!(
@@ -132,7 +132,7 @@ pub(super) fn has_variable_reference(value: &str) -> bool {
     variables.any(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '(')))
 }
 
-fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
+fn parse_line(line: &[u8]) -> Result<Option<Assignment>, String> {
     if matches!(line.trim_ascii_start(), [] | [b'#', ..]) {
         return Ok(None);
     }
@@ -158,7 +158,7 @@ fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
         ));
     }
     let name = name.to_owned();
-    Ok(Some(Setting { name, value, plain }))
+    Ok(Some(Assignment { name, value, plain }))
 }
 
 fn parse_value(text: &str) -> Result<String, String> {
@@ -284,7 +284,7 @@ mod tests {
         let text = "# 端口\nA=1\n\n  # d\nB=\"名\"\n";
         let expected = parse(text.as_bytes()).unwrap();
         assert_eq!(expected.values.get("B").map(String::as_str), Some("名"));
-        assert_eq!((expected.values.len(), expected.remarks.len()), (2, 0));
+        assert_eq!((expected.values.len(), expected.warnings.len()), (2, 0));
         let marked = format!("\u{feff}{text}");
         let units = |text: &str| text.encode_utf16().collect::<Vec<_>>();
         let little = |text: &str| units(text).iter().flat_map(|unit| unit.to_le_bytes()).collect();
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn suspicious_values_produce_warnings() {
-        let remarks = |text: &str| parse(text.as_bytes()).expect("a file").remarks;
+        let remarks = |text: &str| parse(text.as_bytes()).expect("a file").warnings;
         for doubtful in [
             "RNACOS_DATA_DIR=$HOME/db",
             "RNACOS_DATA_DIR=\"${HOSTNAME}\"",

@@ -70,7 +70,7 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let company = Company {
         ldap,
         oidc: oidc.or(plain),
-        with_passwords: sources.take(PASSWORD_LOGIN, value::boolean, || true),
+        with_passwords: sources.read_or_default(PASSWORD_LOGIN, value::parse_boolean, || true),
     };
     if !company.with_passwords && !company.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
@@ -118,7 +118,7 @@ impl GroupRoles {
 }
 
 /// Parses `ROLE=GROUP;ROLE=GROUP`. Group names may contain commas and equals signs.
-fn group_roles(text: &str) -> value::ParseResult<GroupRoles> {
+fn parse_group_roles(text: &str) -> value::ParseResult<GroupRoles> {
     let expected =
         || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
     let mut roles = GroupRoles::default();
@@ -180,7 +180,7 @@ impl StoredSecret {
             StoredSecret::Text(secret) => return Ok(secret.clone()),
             StoredSecret::File(path) => path,
         };
-        let wrong = |why: &dyn std::fmt::Display| io::Error::other(format!("{}: {why}", path.display()));
+        let wrong = |reason: &dyn std::fmt::Display| io::Error::other(format!("{}: {reason}", path.display()));
         let bytes = read_file(path).map_err(|error| wrong(&error))?;
         let text = String::from_utf8(bytes).map_err(|_| wrong(&"the file is not valid UTF-8"))?;
         let text = text.trim_end_matches(['\r', '\n']);
@@ -192,9 +192,9 @@ impl StoredSecret {
 }
 
 /// Reads a secret that is either in the setting `name` or in the file that the setting `file` names.
-fn stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
-    let text = sources.take_secret(name, |text| Ok(Secret::new(text.to_owned())));
-    let path = sources.take_optional(file, value::parse_string);
+fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
+    let text = sources.read_secret(name, |text| Ok(Secret::new(text.to_owned())));
+    let path = sources.read_optional(file, value::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {
             sources.report_error(file, &format!("conflicts with {name}: remove one of them"));

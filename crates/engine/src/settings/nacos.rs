@@ -19,13 +19,13 @@ enum NacosVariableHandling {
 
 /// A variable of the Nacos images.
 #[derive(Clone, Copy, Debug)]
-struct Variable {
+struct NacosVariable {
     /// Name of the variable, and its aliases.
     names: &'static [&'static str],
     /// Returns whether a value requests behaviour that this server does not have by default.
-    asks: fn(&str) -> bool,
+    needs_warning: fn(&str) -> bool,
     /// Equivalent settings of this server. If one of them is set, there is no warning.
-    instead: &'static [&'static str],
+    replacements: &'static [&'static str],
     effect: NacosVariableHandling,
     /// Advice for the operator.
     advice: &'static str,
@@ -59,88 +59,88 @@ const DATABASE_ADVICE: &str = "this server stores all data in its data directory
      `rnacos import mysql URL` (docs/guides/migrate-from-nacos.md)";
 const IDENTITY_ADVICE: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
-const VARIABLES: &[Variable] = &[
-    Variable {
+const VARIABLES: &[NacosVariable] = &[
+    NacosVariable {
         names: &["NACOS_AUTH_ENABLE", "NACOS_CORE_AUTH_ENABLED"],
-        asks: is_true,
-        instead: &["RNACOS_ENABLE_OPEN_API_AUTH"],
+        needs_warning: is_true,
+        replacements: &["RNACOS_ENABLE_OPEN_API_AUTH"],
         effect: NacosVariableHandling::Refused,
         advice: "set RNACOS_ENABLE_OPEN_API_AUTH=true to require client authentication, and RNACOS_INIT_ADMIN_PASSWORD \
              to create the first administrator",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_ADMIN_ENABLE", "NACOS_CORE_AUTH_ADMIN_ENABLED"],
-        asks: is_true,
-        instead: &["RNACOS_ENABLE_ADMIN_AUTH", "RNACOS_INIT_ADMIN_PASSWORD"],
+        needs_warning: is_true,
+        replacements: &["RNACOS_ENABLE_ADMIN_AUTH", "RNACOS_INIT_ADMIN_PASSWORD"],
         effect: NacosVariableHandling::Refused,
         advice: "set RNACOS_ENABLE_ADMIN_AUTH=true to require authentication for the admin API, and \
              RNACOS_INIT_ADMIN_PASSWORD to create the first administrator",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_CONSOLE_ENABLE", "NACOS_CORE_AUTH_CONSOLE_ENABLED"],
-        asks: is_false,
-        instead: &["RNACOS_ENABLE_CONSOLE_AUTH"],
+        needs_warning: is_false,
+        replacements: &["RNACOS_ENABLE_CONSOLE_AUTH"],
         effect: NacosVariableHandling::Warned,
         advice: "the console requires a login. RNACOS_ENABLE_CONSOLE_AUTH=false disables the login if RNACOS_SDK_HOST is \
              a loopback address",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_TOKEN"],
-        asks: is_set,
-        instead: &["RNACOS_TOKEN_SECRET_KEY"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_TOKEN_SECRET_KEY"],
         effect: NacosVariableHandling::Warned,
         advice: "the cluster generates a secret for login tokens automatically. To use your own, set \
              RNACOS_TOKEN_SECRET_KEY",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_TOKEN_EXPIRE_SECONDS"],
-        asks: |text| text != "18000",
-        instead: &["RNACOS_API_LOGIN_TIMEOUT"],
+        needs_warning: |text| text != "18000",
+        replacements: &["RNACOS_API_LOGIN_TIMEOUT"],
         effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_API_LOGIN_TIMEOUT",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_IDENTITY_KEY"],
-        asks: is_set,
-        instead: &["RNACOS_SERVER_IDENTITY_KEY"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_SERVER_IDENTITY_KEY"],
         effect: NacosVariableHandling::Warned,
         advice: IDENTITY_ADVICE,
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_IDENTITY_VALUE"],
-        asks: is_set,
-        instead: &["RNACOS_SERVER_IDENTITY_VALUE"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_SERVER_IDENTITY_VALUE"],
         effect: NacosVariableHandling::Warned,
         advice: IDENTITY_ADVICE,
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_AUTH_SYSTEM_TYPE"],
-        asks: |text| !text.eq_ignore_ascii_case("nacos"),
-        instead: &["RNACOS_LDAP_URL", "RNACOS_OIDC_ISSUER"],
+        needs_warning: |text| !text.eq_ignore_ascii_case("nacos"),
+        replacements: &["RNACOS_LDAP_URL", "RNACOS_OIDC_ISSUER"],
         effect: NacosVariableHandling::Warned,
         advice: "users log in with local accounts, or with SSO and LDAP accounts as described in docs/guides/sso.md and docs/guides/ldap.md",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_CORE_AUTH_LDAP_URL", "NACOS_PLUGIN_AUTH_LDAP_URL"],
-        asks: is_set,
-        instead: &["RNACOS_LDAP_URL"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_LDAP_URL"],
         effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_LDAP_URL. docs/guides/ldap.md lists the replacement for each LDAP setting",
     },
-    Variable {
+    NacosVariable {
         names: &[
             "NACOS_PLUGIN_AUTH_OIDC_ISSUER_URI",
             "NACOS_CORE_AUTH_PLUGIN_OIDC_ISSUER_URI",
         ],
-        asks: is_set,
-        instead: &["RNACOS_OIDC_ISSUER"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_OIDC_ISSUER"],
         effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_OIDC_ISSUER. docs/guides/sso.md lists the replacement for each OIDC setting",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_SERVERS"],
-        asks: has_multiple_entries,
-        instead: &[
+        needs_warning: has_multiple_entries,
+        replacements: &[
             "RNACOS_RAFT_MEMBERS",
             "RNACOS_RAFT_JOIN_ADDR",
             "RNACOS_RAFT_AUTO_INIT",
@@ -149,10 +149,10 @@ const VARIABLES: &[Variable] = &[
         advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes. Otherwise each node bootstraps its own \
              cluster",
     },
-    Variable {
+    NacosVariable {
         names: &["MEMBER_LIST"],
-        asks: has_multiple_entries,
-        instead: &[
+        needs_warning: has_multiple_entries,
+        replacements: &[
             "RNACOS_RAFT_MEMBERS",
             "RNACOS_RAFT_JOIN_ADDR",
             "RNACOS_RAFT_AUTO_INIT",
@@ -160,85 +160,85 @@ const VARIABLES: &[Variable] = &[
         effect: NacosVariableHandling::Warned,
         advice: "if this address list is intended for this server, set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_SERVER_IP"],
-        asks: is_set,
-        instead: &["RNACOS_RAFT_NODE_ADDR", "RNACOS_SDK_HOST"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_RAFT_NODE_ADDR", "RNACOS_SDK_HOST"],
         effect: NacosVariableHandling::Warned,
         advice: "in a cluster, set RNACOS_RAFT_NODE_ADDR",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_APPLICATION_PORT"],
-        asks: |text| text != "8848",
-        instead: &["RNACOS_HTTP_PORT"],
+        needs_warning: |text| text != "8848",
+        replacements: &["RNACOS_HTTP_PORT"],
         effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_HTTP_PORT",
     },
-    Variable {
+    NacosVariable {
         names: &[
             "SERVER_SERVLET_CONTEXTPATH",
             "SERVER_SERVLET_CONTEXT_PATH",
             "NACOS_SERVER_CONTEXTPATH",
         ],
-        asks: |text| !matches!(text.trim_matches('/'), "" | "nacos"),
-        instead: &[],
+        needs_warning: |text| !matches!(text.trim_matches('/'), "" | "nacos"),
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: "all routes are served under both /nacos and /. Set the context path of clients to one of these, or \
              rewrite the prefix in a proxy",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_CONSOLE_PORT"],
-        asks: is_set,
-        instead: &["RNACOS_HTTP_CONSOLE_PORT"],
+        needs_warning: is_set,
+        replacements: &["RNACOS_HTTP_CONSOLE_PORT"],
         effect: NacosVariableHandling::Warned,
         advice: "the console is served on the HTTP port and on RNACOS_HTTP_CONSOLE_PORT",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_CONSOLE_UI_ENABLED"],
-        asks: is_false,
-        instead: &[],
+        needs_warning: is_false,
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: "the console cannot be disabled. It requires a login",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_CORE_PARAM_CHECK_ENABLED"],
-        asks: is_false,
-        instead: &["RNACOS_PARAM_CHECK"],
+        needs_warning: is_false,
+        replacements: &["RNACOS_PARAM_CHECK"],
         effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_PARAM_CHECK=false",
     },
-    Variable {
+    NacosVariable {
         names: &["NACOS_EXT_PLUGIN_DIRS"],
-        asks: is_set,
-        instead: &[],
+        needs_warning: is_set,
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: "this server does not support plugins",
     },
-    Variable {
+    NacosVariable {
         names: &["SPRING_DATASOURCE_PLATFORM"],
-        asks: |text| !text.eq_ignore_ascii_case("derby"),
-        instead: &[],
+        needs_warning: |text| !text.eq_ignore_ascii_case("derby"),
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
-    Variable {
+    NacosVariable {
         names: &["MYSQL_SERVICE_HOST"],
-        asks: is_set,
-        instead: &[],
+        needs_warning: is_set,
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
-    Variable {
+    NacosVariable {
         names: &["MYSQL_SERVICE_DB_NAME"],
-        asks: is_set,
-        instead: &[],
+        needs_warning: is_set,
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
-    Variable {
+    NacosVariable {
         names: &["MYSQL_SERVICE_USER"],
-        asks: is_set,
-        instead: &[],
+        needs_warning: is_set,
+        replacements: &[],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
@@ -249,17 +249,17 @@ pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> N
     // Kubernetes sets MYSQL_SERVICE_HOST, together with MYSQL_PORT, in each pod whose namespace has a Service
     // named `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));
-    let mut found: Vec<(Vec<String>, &Variable)> = Vec::new();
+    let mut found: Vec<(Vec<String>, &NacosVariable)> = Vec::new();
     for variable in VARIABLES {
-        if variable.instead.iter().any(|name| given(name).is_some()) {
+        if variable.replacements.iter().any(|name| given(name).is_some()) {
             continue;
         }
-        for name in variable.names.iter().flat_map(|name| spellings(name)) {
-            let asks = given(&name).filter(|text| (variable.asks)(text.trim()));
+        for name in variable.names.iter().flat_map(|name| name_variants(name)) {
+            let asks = given(&name).filter(|text| (variable.needs_warning)(text.trim()));
             let Some(text) = asks.filter(|_| !(has_service_link && name == "MYSQL_SERVICE_HOST")) else {
                 continue;
             };
-            let is_switch = value::boolean(&text).is_ok();
+            let is_switch = value::parse_boolean(&text).is_ok();
             let shown = if is_switch { format!("{name}={text}") } else { name };
             // One warning for all variables with the same advice.
             match found
@@ -285,21 +285,21 @@ pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> N
 
 /// The names under which Spring, and thus Nacos, finds a variable: `NACOS_CORE_AUTH_ENABLED`, `nacos_core_auth_enabled` and
 /// `nacos.core.auth.enabled`.
-fn spellings(name: &str) -> [String; 3] {
+fn name_variants(name: &str) -> [String; 3] {
     let small = name.to_ascii_lowercase();
     let dotted = small.replace('_', ".");
     [name.to_owned(), small, dotted]
 }
 
 /// Renders the variables as a Markdown table, for docs/reference/settings.md.
-pub fn nacos_markdown() -> String {
+pub fn nacos_variables_markdown() -> String {
     let mut text = String::from("| Nacos image variable | Reason, or replacement |\n|---|---|\n");
     for same in VARIABLES.chunk_by(|one, next| one.advice == next.advice) {
         let names = same.iter().flat_map(|variable| variable.names);
         let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
-        let refusal = match same {
+        let rejection = match same {
             [
-                Variable {
+                NacosVariable {
                     effect: NacosVariableHandling::Refused,
                     ..
                 },
@@ -308,7 +308,7 @@ pub fn nacos_markdown() -> String {
             _ => "",
         };
         let advice = same.first().map_or("", |variable| variable.advice);
-        text.push_str(&format!("| {} | {advice}{refusal} |\n", names.join(", ")));
+        text.push_str(&format!("| {} | {advice}{rejection} |\n", names.join(", ")));
     }
     text
 }
@@ -318,11 +318,11 @@ fn is_set(_: &str) -> bool {
 }
 
 fn is_true(text: &str) -> bool {
-    value::boolean(text) == Ok(true)
+    value::parse_boolean(text) == Ok(true)
 }
 
 fn is_false(text: &str) -> bool {
-    value::boolean(text) == Ok(false)
+    value::parse_boolean(text) == Ok(false)
 }
 
 fn has_multiple_entries(text: &str) -> bool {

@@ -16,10 +16,10 @@ pub struct Proxy {
 
 /// A list in the form of the environment variable `NO_PROXY`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DirectHosts(Vec<(Hosts, Option<u16>)>);
+pub struct DirectHosts(Vec<(HostPattern, Option<u16>)>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Hosts {
+enum HostPattern {
     All,
     /// This domain, in lower case, and all its subdomains.
     Domain(String),
@@ -34,9 +34,9 @@ impl Proxy {
         let mut entries = self.direct.iter().flat_map(|direct| &direct.0);
         let is_direct = entries.any(|(hosts, only_port)| {
             let has_host = match (hosts, address) {
-                (Hosts::All, _) => true,
-                (Hosts::Network(network), Some(address)) => network.contains(address),
-                (Hosts::Domain(domain), None) => host
+                (HostPattern::All, _) => true,
+                (HostPattern::Network(network), Some(address)) => network.contains(address),
+                (HostPattern::Domain(domain), None) => host
                     .strip_suffix(domain)
                     .is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
                 _ => false,
@@ -48,28 +48,28 @@ impl Proxy {
 }
 
 /// Parses names, addresses and networks, separated by commas or spaces.
-pub(super) fn direct_hosts(text: &str) -> value::ParseResult<DirectHosts> {
+pub(super) fn parse_no_proxy(text: &str) -> value::ParseResult<DirectHosts> {
     let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
     let entries = entries.map(parse_no_proxy_entry).collect::<Option<_>>();
     let expected = "expected a comma-separated list of host names, IP addresses and CIDR ranges, such as example.com,10.0.0.0/8";
     entries.map(DirectHosts).ok_or_else(|| expected.to_owned())
 }
 
-fn parse_no_proxy_entry(text: &str) -> Option<(Hosts, Option<u16>)> {
+fn parse_no_proxy_entry(text: &str) -> Option<(HostPattern, Option<u16>)> {
     let (host, port) = match text.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, Some(port.parse().ok()?)),
         _ => (text, None),
     };
     if host == "*" {
-        return Some((Hosts::All, port));
+        return Some((HostPattern::All, port));
     }
     if let Ok(network) = host.trim_matches(['[', ']']).parse() {
-        return Some((Hosts::Network(network), port));
+        return Some((HostPattern::Network(network), port));
     }
     let domain = host.strip_prefix("*.").unwrap_or(host).trim_matches('.');
     let is_name = |sign: char| sign.is_ascii_alphanumeric() || matches!(sign, '.' | '-' | '_');
     (!domain.is_empty() && domain.chars().all(is_name))
-        .then(|| (Hosts::Domain(domain.to_ascii_lowercase()), port))
+        .then(|| (HostPattern::Domain(domain.to_ascii_lowercase()), port))
 }
 
 #[cfg(test)]
@@ -81,7 +81,7 @@ mod tests {
         let list = "Corp.test, .a.test,*.b.test,c.test:8443,10.0.0.0/8,fd00::/8,[::1]:80";
         let proxy = Proxy {
             url: Secret::new("http://proxy:3128".to_owned()),
-            direct: Some(direct_hosts(list).unwrap()),
+            direct: Some(parse_no_proxy(list).unwrap()),
         };
         for direct in [
             "corp.test",
@@ -104,7 +104,7 @@ mod tests {
         }
         assert_eq!(proxy.url_for_host("c.test", 8443), None);
         for wrong in ["http://a.test", "10.*", "10.0.0.0/33", "a;b", "."] {
-            assert!(direct_hosts(wrong).is_err(), "{wrong}");
+            assert!(parse_no_proxy(wrong).is_err(), "{wrong}");
         }
     }
 }

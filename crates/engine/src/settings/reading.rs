@@ -27,12 +27,12 @@ const CONSOLE_PORT_OFFSET: u16 = 2_000;
 impl Settings {
     /// Reads all settings. Errors are collected in `sources`; the result is only valid if there are none.
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
-        let memory_bytes = sources.take("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
-        let network = network(sources, memory_bytes);
-        let storage = storage(sources);
-        let cluster = cluster(sources, &network);
-        let config = config(sources);
-        let naming = naming(sources);
+        let memory_bytes = sources.read_or_default("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
+        let network = read_network_settings(sources, memory_bytes);
+        let storage = read_storage_settings(sources);
+        let cluster = read_cluster_settings(sources, &network);
+        let config = read_config_settings(sources);
+        let naming = read_naming_settings(sources);
         let dns = dns::read(sources, &network);
         let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
         let access = access::read(sources, network.host.is_loopback() && is_console_local);
@@ -67,14 +67,14 @@ fn parse_memory_size(text: &str) -> value::ParseResult<usize> {
 }
 
 /// Reads the HTTP port and the gRPC port.
-fn ports(sources: &mut Sources) -> (u16, u16) {
-    let http_port = sources.take("RNACOS_HTTP_PORT", value::port, || 8848);
+fn read_ports(sources: &mut Sources) -> (u16, u16) {
+    let http_port = sources.read_or_default("RNACOS_HTTP_PORT", value::parse_port, || 8848);
     let derived = if http_port == 0 {
         Some(0)
     } else {
         http_port.checked_add(GRPC_PORT_OFFSET)
     };
-    let grpc_port = sources.take("RNACOS_GRPC_PORT", value::port, || derived.unwrap_or(0));
+    let grpc_port = sources.read_or_default("RNACOS_GRPC_PORT", value::parse_port, || derived.unwrap_or(0));
     if derived.is_none() && !sources.is_set("RNACOS_GRPC_PORT") {
         sources.report_error(
             "RNACOS_HTTP_PORT",
@@ -87,25 +87,25 @@ fn ports(sources: &mut Sources) -> (u16, u16) {
     (http_port, grpc_port)
 }
 
-fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
-    let (http_port, grpc_port) = ports(sources);
-    let grpc_tls = certificate(sources, ["RNACOS_GRPC_TLS_CERT_FILE", "RNACOS_GRPC_TLS_KEY_FILE"]);
-    let http_tls = certificate(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
-    let grpc_tls_required = sources.take("RNACOS_GRPC_TLS_REQUIRED", value::boolean, || false);
+fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network {
+    let (http_port, grpc_port) = read_ports(sources);
+    let grpc_tls = read_certificate_paths(sources, ["RNACOS_GRPC_TLS_CERT_FILE", "RNACOS_GRPC_TLS_KEY_FILE"]);
+    let http_tls = read_certificate_paths(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
+    let grpc_tls_required = sources.read_or_default("RNACOS_GRPC_TLS_REQUIRED", value::parse_boolean, || false);
     if grpc_tls_required && grpc_tls.is_none() {
         sources.report_error(
             "RNACOS_GRPC_TLS_REQUIRED",
             "TLS requires a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
-    let http_tls_required = sources.take("RNACOS_HTTP_TLS_REQUIRED", value::boolean, || false);
+    let http_tls_required = sources.read_or_default("RNACOS_HTTP_TLS_REQUIRED", value::parse_boolean, || false);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
         sources.report_error(
             "RNACOS_HTTP_TLS_REQUIRED",
             "TLS requires a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
         );
     }
-    let authorities = sources.take_optional("RNACOS_TLS_CLIENT_CA_FILE", value::parse_string);
+    let authorities = sources.read_optional("RNACOS_TLS_CLIENT_CA_FILE", value::parse_string);
     if authorities.is_some() && grpc_tls.is_none() && http_tls.is_none() {
         sources.report_error(
             "RNACOS_TLS_CLIENT_CA_FILE",
@@ -113,40 +113,40 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
         );
     }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
-    let host = sdk_host(sources);
+    let host = read_listen_host(sources);
     let default = if http_port == 0 {
         None
     } else {
         http_port.checked_add(CONSOLE_PORT_OFFSET)
     };
-    let console_port = sources.take("RNACOS_HTTP_CONSOLE_PORT", value::port, || default.unwrap_or(0));
-    let console_host = sources.take("RNACOS_CONSOLE_HOST", value::ip, || host);
+    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value::parse_port, || default.unwrap_or(0));
+    let console_host = sources.read_or_default("RNACOS_CONSOLE_HOST", value::parse_ip_address, || host);
     Network {
         host,
         console: (console_port != 0).then(|| SocketAddr::new(console_host, console_port)),
         console_is_wanted: sources.is_set("RNACOS_HTTP_CONSOLE_PORT"),
         http_port,
         grpc_port,
-        workers: sources.take("RNACOS_HTTP_WORKERS", value::parse_count, cores),
-        connections_max: sources.take(
+        workers: sources.read_or_default("RNACOS_HTTP_WORKERS", value::parse_count, cores),
+        connections_max: sources.read_or_default(
             "RNACOS_HTTP_CONNECTIONS_MAX",
             value::parse_count,
-            connections_default,
+            default_connection_limit,
         ),
-        grpc_connections_max: sources.take("RNACOS_GRPC_CONNECTIONS_MAX", value::parse_count, || {
+        grpc_connections_max: sources.read_or_default("RNACOS_GRPC_CONNECTIONS_MAX", value::parse_count, || {
             capacity::connections_max_for_memory(memory_bytes)
         }),
-        compress: sources.take("RNACOS_COMPRESS", value::boolean, || true),
+        compress: sources.read_or_default("RNACOS_COMPRESS", value::parse_boolean, || true),
         trusted_proxies: sources
-            .take_optional("RNACOS_TRUSTED_PROXIES", value::networks)
+            .read_optional("RNACOS_TRUSTED_PROXIES", value::parse_networks)
             .unwrap_or_default(),
         allowed_origins: sources
-            .take_optional("RNACOS_HTTP_ALLOWED_ORIGINS", value::origins)
+            .read_optional("RNACOS_HTTP_ALLOWED_ORIGINS", value::parse_origins)
             .unwrap_or_default(),
         allowed_hosts: sources
-            .take_optional("RNACOS_HTTP_ALLOWED_HOSTS", value::host_names)
+            .read_optional("RNACOS_HTTP_ALLOWED_HOSTS", value::parse_host_names)
             .unwrap_or_default(),
-        param_check: sources.take("RNACOS_PARAM_CHECK", value::boolean, || true),
+        param_check: sources.read_or_default("RNACOS_PARAM_CHECK", value::parse_boolean, || true),
         http_tls: http_tls.or_else(|| grpc_tls.clone()),
         grpc_tls,
         grpc_tls_required,
@@ -156,18 +156,18 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
 }
 
 /// The address to listen on. The default is all interfaces: IPv6 if the node address is an IPv6 address, else IPv4.
-fn sdk_host(sources: &mut Sources) -> IpAddr {
+fn read_listen_host(sources: &mut Sources) -> IpAddr {
     let own = sources.value("RNACOS_RAFT_NODE_ADDR");
     let everywhere = match own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0)) {
         Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
         _ => IpAddr::from([0, 0, 0, 0]),
     };
-    sources.take("RNACOS_SDK_HOST", value::ip, || everywhere)
+    sources.read_or_default("RNACOS_SDK_HOST", value::parse_ip_address, || everywhere)
 }
 
 /// Reads the paths of a certificate chain and its key, which must be set together.
-fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathBuf, PathBuf)> {
-    let files = names.map(|name| sources.take_optional(name, value::parse_string));
+fn read_certificate_paths(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathBuf, PathBuf)> {
+    let files = names.map(|name| sources.read_optional(name, value::parse_string));
     match files {
         [Some(certificate), Some(key)] => Some((certificate.into(), key.into())),
         [None, None] => None,
@@ -181,7 +181,7 @@ fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathB
 }
 
 /// Default for the maximum number of connections, derived from the open file limit.
-fn connections_default() -> usize {
+fn default_connection_limit() -> usize {
     match crate::platform::open_files_max() {
         Some(files) => {
             usize::try_from(files.saturating_sub(DESCRIPTORS_RESERVED).max(64)).unwrap_or(usize::MAX)
@@ -190,13 +190,13 @@ fn connections_default() -> usize {
     }
 }
 
-fn storage(sources: &mut Sources) -> Storage {
-    let dir = sources.take("RNACOS_CONFIG_DB_DIR", value::parse_string, || {
+fn read_storage_settings(sources: &mut Sources) -> Storage {
+    let dir = sources.read_or_default("RNACOS_CONFIG_DB_DIR", value::parse_string, || {
         DEFAULT_DATA_DIR.to_owned()
     });
-    let dir = sources.take("RNACOS_DATA_DIR", value::parse_string, || dir);
+    let dir = sources.read_or_default("RNACOS_DATA_DIR", value::parse_string, || dir);
     let dir = sources.existing_data().quoted_folder.clone().unwrap_or(dir);
-    let backup_token = sources.take_secret("RNACOS_BACKUP_TOKEN", value::secret);
+    let backup_token = sources.read_secret("RNACOS_BACKUP_TOKEN", value::parse_secret);
     if backup_token
         .as_ref()
         .is_some_and(|token| token.expose().len() < BACKUP_TOKEN_BYTES_MIN)
@@ -207,21 +207,21 @@ fn storage(sources: &mut Sources) -> Storage {
     }
     Storage {
         dir: PathBuf::from(dir),
-        disk_reserve_bytes: sources.take_optional("RNACOS_DISK_RESERVE", value::parse_byte_size),
-        retention_interval: Duration::from_millis(sources.take(
+        disk_reserve_bytes: sources.read_optional("RNACOS_DISK_RESERVE", value::parse_byte_size),
+        retention_interval: Duration::from_millis(sources.read_or_default(
             "RNACOS_RETENTION_INTERVAL_MS",
             value::parse_positive_integer,
             || 3_600_000,
         )),
-        backups: backups(sources),
+        backups: read_backup_settings(sources),
         backup_token,
     }
 }
 
-fn backups(sources: &mut Sources) -> Option<Backups> {
-    let dir = sources.take_optional("RNACOS_BACKUP_DIR", value::parse_string);
-    let every = sources.take_optional("RNACOS_BACKUP_EVERY", value::interval);
-    let keep = sources.take("RNACOS_BACKUP_KEEP", value::parse_count, || 7);
+fn read_backup_settings(sources: &mut Sources) -> Option<Backups> {
+    let dir = sources.read_optional("RNACOS_BACKUP_DIR", value::parse_string);
+    let every = sources.read_optional("RNACOS_BACKUP_EVERY", value::parse_interval);
+    let keep = sources.read_or_default("RNACOS_BACKUP_KEEP", value::parse_count, || 7);
     dir.map(|dir| Backups {
         dir: dir.into(),
         every: every.unwrap_or(Duration::from_secs(86_400)),
@@ -229,10 +229,10 @@ fn backups(sources: &mut Sources) -> Option<Backups> {
     })
 }
 
-fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
+fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     let grpc = network.grpc_address();
-    let node_id = sources.take("RNACOS_RAFT_NODE_ID", value::node_id, || 1);
-    let node_address = sources.take("RNACOS_RAFT_NODE_ADDR", value::host_port, || {
+    let node_id = sources.read_or_default("RNACOS_RAFT_NODE_ID", value::parse_node_id, || 1);
+    let node_address = sources.read_or_default("RNACOS_RAFT_NODE_ADDR", value::parse_host_port, || {
         // An unspecified address can be used for listening but not for connecting.
         let host = if grpc.ip().is_unspecified() {
             IpAddr::from([127, 0, 0, 1])
@@ -242,15 +242,15 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         SocketAddr::new(host, grpc.port()).to_string()
     });
     let is_own = |other: &str| address::same_host_and_port(other, &node_address);
-    let join_address = sources.take_optional("RNACOS_RAFT_JOIN_ADDR", value::host_port);
+    let join_address = sources.read_optional("RNACOS_RAFT_JOIN_ADDR", value::parse_host_port);
     // The r-nacos Helm chart gives every pod the address of the first pod, which bootstraps the cluster.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
-    let members = sources.take_optional("RNACOS_RAFT_MEMBERS", value::addresses);
+    let members = sources.read_optional("RNACOS_RAFT_MEMBERS", value::parse_addresses);
     let members = members.into_iter().flatten();
     let members: Vec<_> = members
         .map(|one| if is_own(&one) { node_address.clone() } else { one })
         .collect();
-    let auto_init = sources.take("RNACOS_RAFT_AUTO_INIT", value::boolean, || {
+    let auto_init = sources.read_or_default("RNACOS_RAFT_AUTO_INIT", value::parse_boolean, || {
         is_founder && members.is_empty()
     });
     let join_address = join_address.filter(|address| !(auto_init && is_own(address)));
@@ -268,26 +268,26 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
              not both",
         );
     }
-    let token = sources.take_secret("RNACOS_CLUSTER_TOKEN", value::secret);
+    let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value::parse_secret);
     let mode = |text: &str| match text.to_ascii_lowercase().as_str() {
         "off" => Ok(None),
         "prefer" => Ok(Some(false)),
         "require" => Ok(Some(true)),
         _ => Err("expected off, prefer or require".to_owned()),
     };
-    let required = sources.take_optional("RNACOS_PEER_TLS", mode).flatten();
+    let required = sources.read_optional("RNACOS_PEER_TLS", mode).flatten();
     let peer_tls = required.map(|required| PeerTls {
         required,
         certificate: network.grpc_tls.clone(),
     });
     let level = |text: &str| value::parse_integer_in_range(text, 1, 1_000);
-    let level_max = sources.take_optional("RNACOS_FEATURE_LEVEL_MAX", level);
+    let level_max = sources.read_optional("RNACOS_FEATURE_LEVEL_MAX", level);
     Cluster {
-        name: sources.take_optional("RNACOS_CLUSTER_NAME", value::parse_display_name),
-        colour: sources.take_optional("RNACOS_CLUSTER_COLOUR", value::colour),
+        name: sources.read_optional("RNACOS_CLUSTER_NAME", value::parse_display_name),
+        colour: sources.read_optional("RNACOS_CLUSTER_COLOUR", value::parse_colour),
         node_id,
         node_address,
-        client_address: sources.take_optional("RNACOS_CLIENT_ADDR", value::client_address),
+        client_address: sources.read_optional("RNACOS_CLIENT_ADDR", value::parse_client_address),
         auto_init,
         join_address,
         members,
@@ -298,7 +298,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     }
 }
 
-fn config(sources: &mut Sources) -> Config {
+fn read_config_settings(sources: &mut Sources) -> Config {
     let content = |text: &str| {
         value::parse_byte_size(text)
             .and_then(|n| value::parse_integer_in_range(&n.to_string(), 1, CONTENT_BYTES_MAX))
@@ -308,12 +308,12 @@ fn config(sources: &mut Sources) -> Config {
         let consistency = Consistency::parse(&text.to_ascii_lowercase());
         consistency.ok_or_else(|| "expected local or linearizable".to_owned())
     };
-    let content_bytes_max = sources.take("RNACOS_CONFIG_MAX_CONTENT", content, || CONTENT_BYTES_MAX);
-    let history_max = sources.take("RNACOS_CONFIG_HISTORY_MAX", history, || 100);
+    let content_bytes_max = sources.read_or_default("RNACOS_CONFIG_MAX_CONTENT", content, || CONTENT_BYTES_MAX);
+    let history_max = sources.read_or_default("RNACOS_CONFIG_HISTORY_MAX", history, || 100);
     Config {
         content_bytes_max: usize::try_from(content_bytes_max).unwrap_or(usize::MAX),
         history_max: u32::try_from(history_max).unwrap_or(u32::MAX),
-        default_consistency: sources.take(
+        default_consistency: sources.read_or_default(
             "RNACOS_CONFIG_DEFAULT_CONSISTENCY",
             consistency,
             Consistency::default,
@@ -321,7 +321,7 @@ fn config(sources: &mut Sources) -> Config {
     }
 }
 
-fn naming(sources: &mut Sources) -> Naming {
+fn read_naming_settings(sources: &mut Sources) -> Naming {
     let checks = |text: &str| match text.to_ascii_lowercase().as_str() {
         "off" => Ok(HealthChecks::Off),
         "tcp" => Ok(HealthChecks::Tcp),
@@ -332,18 +332,18 @@ fn naming(sources: &mut Sources) -> Naming {
     let metadata =
         |text: &str| value::parse_integer_in_range(text, 1, METADATA_LIMIT_MAX).map(|n| n as usize);
     Naming {
-        health_checks: sources.take("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
+        health_checks: sources.read_or_default("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
         check_networks: sources
-            .take_optional("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", value::networks)
+            .read_optional("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", value::parse_networks)
             .unwrap_or_default(),
         check_ports: sources
-            .take_optional("RNACOS_NAMING_HEALTH_CHECK_PORTS", value::port_ranges)
+            .read_optional("RNACOS_NAMING_HEALTH_CHECK_PORTS", value::parse_port_ranges)
             .unwrap_or_else(|| vec![1..=u16::MAX]),
         keep_lost: sources
-            .take_optional("RNACOS_NAMING_KEEP_LOST", value::networks)
+            .read_optional("RNACOS_NAMING_KEEP_LOST", value::parse_networks)
             .unwrap_or_default(),
-        keep_empty_services: sources.take(keep, value::boolean, || false),
-        metadata_max: sources.take("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
+        keep_empty_services: sources.read_or_default(keep, value::parse_boolean, || false),
+        metadata_max: sources.read_or_default("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
     }
 }
 
@@ -356,16 +356,16 @@ fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Oper
         _ => Err("expected text or json".to_owned()),
     };
     Operation {
-        write_timeout: Duration::from_millis(sources.take("RNACOS_WRITE_TIMEOUT_MS", timeout, || 2_500)),
-        shutdown_timeout: Duration::from_secs(sources.take("RNACOS_SHUTDOWN_TIMEOUT_SECOND", stop, || 10)),
+        write_timeout: Duration::from_millis(sources.read_or_default("RNACOS_WRITE_TIMEOUT_MS", timeout, || 2_500)),
+        shutdown_timeout: Duration::from_secs(sources.read_or_default("RNACOS_SHUTDOWN_TIMEOUT_SECOND", stop, || 10)),
         memory_bytes,
-        metrics: sources.take("RNACOS_ENABLE_METRICS", value::boolean, || true),
+        metrics: sources.read_or_default("RNACOS_ENABLE_METRICS", value::parse_boolean, || true),
         webhook_networks: sources
-            .take_optional("RNACOS_WEBHOOK_NETWORKS", value::networks)
+            .read_optional("RNACOS_WEBHOOK_NETWORKS", value::parse_networks)
             .unwrap_or_default(),
-        http_proxy: sources.take_secret("RNACOS_HTTP_PROXY", value::proxy),
-        no_proxy: sources.take_optional("RNACOS_NO_PROXY", super::proxy::direct_hosts),
-        log_filter: sources.take("RUST_LOG", value::parse_string, || "info".to_owned()),
-        log_format: sources.take("RNACOS_LOG_FORMAT", format, LogFormat::default),
+        http_proxy: sources.read_secret("RNACOS_HTTP_PROXY", value::parse_proxy_url),
+        no_proxy: sources.read_optional("RNACOS_NO_PROXY", super::proxy::parse_no_proxy),
+        log_filter: sources.read_or_default("RUST_LOG", value::parse_string, || "info".to_owned()),
+        log_format: sources.read_or_default("RNACOS_LOG_FORMAT", format, LogFormat::default),
     }
 }

@@ -96,14 +96,14 @@ pub struct Sources {
     /// Where `file` was read from.
     path: PathBuf,
     /// Warnings about probably unintended values in the file.
-    remarks: Vec<String>,
+    file_warnings: Vec<String>,
     /// Kubernetes service link variables that have the name of a setting.
     links: Vec<String>,
     /// Data stored by an earlier version.
     stored: ExistingData,
-    mistakes: Vec<Mistake>,
+    errors: Vec<Mistake>,
     /// Name, effective value (secrets masked) and source of each setting, in the order in which they were read.
-    taken: Vec<(String, String, ValueSource)>,
+    effective_values: Vec<(String, String, ValueSource)>,
 }
 
 impl Sources {
@@ -120,11 +120,11 @@ impl Sources {
             environment,
             file: BTreeMap::new(),
             path,
-            remarks: Vec::new(),
+            file_warnings: Vec::new(),
             links,
             stored: ExistingData::default(),
-            mistakes: Vec::new(),
-            taken: Vec::new(),
+            errors: Vec::new(),
+            effective_values: Vec::new(),
         }
     }
 
@@ -136,7 +136,7 @@ impl Sources {
             Err(error) if named.is_none() && error.kind() == std::io::ErrorKind::NotFound => return,
             Err(error) => {
                 let expected = format!("expected a readable text file with KEY=VALUE lines ({error})");
-                return self.mistakes.push(Mistake {
+                return self.errors.push(Mistake {
                     name: self.path.display().to_string(),
                     given: None,
                     expected,
@@ -146,9 +146,9 @@ impl Sources {
         match env_file::parse(&text) {
             Ok(file) => {
                 self.file = without_empty_values(file.values);
-                self.remarks = file.remarks;
+                self.file_warnings = file.warnings;
             }
-            Err(malformed) => self.mistakes.extend(malformed.into_iter().map(|line| Mistake {
+            Err(malformed) => self.errors.extend(malformed.into_iter().map(|line| Mistake {
                 name: self.path.display().to_string(),
                 given: None,
                 expected: line.to_string(),
@@ -173,16 +173,16 @@ impl Sources {
     }
 
     /// The value of a setting, or its default.
-    pub(super) fn take<T: fmt::Display>(
+    pub(super) fn read_or_default<T: fmt::Display>(
         &mut self,
         name: &'static str,
         parse: impl Fn(&str) -> value::ParseResult<T>,
         default: impl FnOnce() -> T,
     ) -> T {
-        self.take_optional(name, parse).unwrap_or_else(|| {
+        self.read_optional(name, parse).unwrap_or_else(|| {
             let default = default();
             // The table only describes how the default is computed; show the computed value instead.
-            if let Some((_, shown, ValueSource::Default)) = self.taken.last_mut() {
+            if let Some((_, shown, ValueSource::Default)) = self.effective_values.last_mut() {
                 *shown = default.to_string();
             }
             default
@@ -190,14 +190,14 @@ impl Sources {
     }
 
     /// The value of an optional setting. An invalid value is recorded as an error and treated as unset.
-    pub(super) fn take_optional<T>(
+    pub(super) fn read_optional<T>(
         &mut self,
         name: &'static str,
         parse: impl Fn(&str) -> value::ParseResult<T>,
     ) -> Option<T> {
         let setting = find(name).unwrap_or_else(|| panic!("{name} is missing from the settings table"));
         let Some((text, source)) = self.look_up(name) else {
-            self.taken
+            self.effective_values
                 .push((name.to_owned(), setting.default.to_owned(), ValueSource::Default));
             return None;
         };
@@ -206,7 +206,7 @@ impl Sources {
         } else {
             text.clone()
         };
-        self.taken.push((name.to_owned(), shown.clone(), source.clone()));
+        self.effective_values.push((name.to_owned(), shown.clone(), source.clone()));
         let parsed = parse(&text).or_else(|expected| {
             let earlier = self
                 .legacy_quoted_value(name)
@@ -216,7 +216,7 @@ impl Sources {
         match parsed {
             Ok(value) => Some(value),
             Err(expected) => {
-                self.mistakes.push(Mistake {
+                self.errors.push(Mistake {
                     name: name.to_owned(),
                     given: Some((shown, source)),
                     expected,
@@ -227,12 +227,12 @@ impl Sources {
     }
 
     /// Reads a secret, including the quoted form that an earlier version may have used.
-    pub(super) fn take_secret(
+    pub(super) fn read_secret(
         &mut self,
         name: &'static str,
         parse: impl Fn(&str) -> value::ParseResult<value::Secret>,
     ) -> Option<value::Secret> {
-        let secret = self.take_optional(name, parse)?;
+        let secret = self.read_optional(name, parse)?;
         Some(secret.with_quoted_form(self.quoted_value(name)))
     }
 
@@ -266,7 +266,7 @@ impl Sources {
             true => ("(hidden)".to_owned(), source),
             false => (text, source),
         });
-        self.mistakes.push(Mistake {
+        self.errors.push(Mistake {
             name: name.to_owned(),
             given,
             expected: expected.to_owned(),
@@ -296,7 +296,7 @@ impl Sources {
 
     /// Warns about secrets whose value in the file is overridden by a different one. During secret rotation, the old
     /// value may still be in the shell's environment.
-    fn overridden_secrets(&self) -> impl Iterator<Item = String> {
+    fn overridden_secret_warnings(&self) -> impl Iterator<Item = String> {
         SETTINGS.iter().filter(|setting| setting.secret).filter_map(|setting| {
             let (name, path) = (setting.name, self.path.display());
             let in_file = self.file.get(name)?;
@@ -318,7 +318,7 @@ impl Sources {
     /// from parsing the file.
     pub fn warnings(&self) -> Vec<String> {
         let path = self.path.display();
-        let remarks = self.remarks.iter().map(|remark| format!("{path}, {remark}"));
+        let remarks = self.file_warnings.iter().map(|remark| format!("{path}, {remark}"));
         let literal = SETTINGS
             .iter()
             .filter(|setting| !setting.secret)
@@ -341,7 +341,7 @@ impl Sources {
             .into_iter()
             .filter_map(|name| self.explain_unknown_name(name));
         let links = self.links.iter().cloned();
-        let hidden = self.overridden_secrets();
+        let hidden = self.overridden_secret_warnings();
         links
             .chain(remarks)
             .chain(literal)
@@ -376,7 +376,7 @@ impl Sources {
     /// The effective settings, as an env file with comments.
     pub fn render_effective_settings(&self) -> String {
         let mut text = String::new();
-        for (name, value, source) in &self.taken {
+        for (name, value, source) in &self.effective_values {
             let set = *source != ValueSource::Default && value != "(hidden)";
             text.push_str(&if set {
                 format!("{name}={value}  # {source}\n")
@@ -392,10 +392,10 @@ impl Sources {
     /// # Errors
     /// Returns all errors that were recorded.
     pub fn finish(self) -> Result<(), Mistakes> {
-        if self.mistakes.is_empty() {
+        if self.errors.is_empty() {
             Ok(())
         } else {
-            Err(Mistakes(self.mistakes))
+            Err(Mistakes(self.errors))
         }
     }
 

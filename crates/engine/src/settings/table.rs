@@ -42,7 +42,7 @@ const ACCESS_HELP_GROUP: &str = "Authentication and permissions";
 const EXTERNAL_AUTH: &str = "SSO and LDAP";
 const OPERATION_HELP_GROUP: &str = "Operation";
 
-const fn row(
+const fn define_setting(
     group: &'static str,
     since: &'static str,
     name: &'static str,
@@ -65,7 +65,7 @@ const fn row(
 
 /// Every setting, in the order `--help` shows them.
 pub const SETTINGS: &[Setting] = &[
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_HTTP_PORT",
@@ -74,7 +74,7 @@ pub const SETTINGS: &[Setting] = &[
         "8848",
         "Port of the HTTP API. 0 picks a free port.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_PORT",
@@ -84,7 +84,7 @@ pub const SETTINGS: &[Setting] = &[
         "Port of the gRPC API, also used between nodes. SDKs compute it as HTTP port + 1000: change it only if you \
          also change it in the SDKs.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_HTTP_CONSOLE_PORT",
@@ -94,7 +94,7 @@ pub const SETTINGS: &[Setting] = &[
         "Port that serves only the web console, for networks in which users must not reach the API. 0 disables it. \
          The HTTP port also serves the console.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_CONSOLE_HOST",
@@ -103,7 +103,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_SDK_HOST",
         "Address that the console port listens on.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_SDK_HOST",
@@ -112,7 +112,7 @@ pub const SETTINGS: &[Setting] = &[
         "0.0.0.0",
         "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_HTTP_WORKERS",
@@ -121,7 +121,7 @@ pub const SETTINGS: &[Setting] = &[
         "number of cores",
         "Number of worker threads. HTTP, gRPC and peer connections share them.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_HTTP_CONNECTIONS_MAX",
@@ -131,7 +131,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum number of open HTTP connections. An additional 10% is available to addresses with few connections. \
          Other connections get 503 and are closed. HTTP and gRPC connections also share the open file limit.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.3",
         "RNACOS_GRPC_CONNECTIONS_MAX",
@@ -141,7 +141,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum number of open gRPC client connections. An additional 10% is available to addresses with few \
          connections. Other connections are closed.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.4",
         "RNACOS_COMPRESS",
@@ -151,7 +151,7 @@ pub const SETTINGS: &[Setting] = &[
         "Compress instance lists and configs of 32 KiB or more with gzip, for gRPC clients that support it. HTTP \
          responses are never compressed.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_TRUSTED_PROXIES",
@@ -162,7 +162,7 @@ pub const SETTINGS: &[Setting] = &[
          `X-Forwarded-For` only from these proxies, and notifies the clients behind them over UDP. During overload, \
          each gRPC connection from such a proxy has its own quota.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.5.0",
         "RNACOS_HTTP_ALLOWED_ORIGINS",
@@ -172,7 +172,7 @@ pub const SETTINGS: &[Setting] = &[
         "Origins that may send cross-site writes without authentication, such as `https://tools.example.com`. Such \
          writes from any other origin get 403.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.5.0",
         "RNACOS_HTTP_ALLOWED_HOSTS",
@@ -182,7 +182,7 @@ pub const SETTINGS: &[Setting] = &[
         "Domain names allowed in the `Host` header, to protect against DNS rebinding. IP addresses, names without a \
          dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. By default, `rnacos dev` allows no other names.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_PARAM_CHECK",
@@ -193,7 +193,7 @@ pub const SETTINGS: &[Setting] = &[
          all visible characters, as `nacos.core.param.check.enabled=false` does in Nacos. Use the same value on all \
          nodes.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_TLS_CERT_FILE",
@@ -203,7 +203,7 @@ pub const SETTINGS: &[Setting] = &[
         "Certificate chain (PEM) for TLS on the gRPC port, which also accepts plaintext. The server reloads the file \
          when it changes, and on SIGHUP.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_TLS_KEY_FILE",
@@ -212,7 +212,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "Private key (PEM) of the certificate in RNACOS_GRPC_TLS_CERT_FILE.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_TLS_REQUIRED",
@@ -222,7 +222,7 @@ pub const SETTINGS: &[Setting] = &[
         "Reject plaintext gRPC requests from clients. Connections between nodes are controlled by `RNACOS_PEER_TLS` \
          instead.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.3",
         "RNACOS_HTTP_TLS_REQUIRED",
@@ -231,7 +231,7 @@ pub const SETTINGS: &[Setting] = &[
         "false",
         "Reject plaintext HTTP requests, except over loopback. Also applies to the console.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_HTTP_TLS_CERT_FILE",
@@ -241,7 +241,7 @@ pub const SETTINGS: &[Setting] = &[
         "Certificate chain (PEM) for TLS on the HTTP port, which also accepts plaintext. The server reloads the file \
          when it changes, and on SIGHUP.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_HTTP_TLS_KEY_FILE",
@@ -250,7 +250,7 @@ pub const SETTINGS: &[Setting] = &[
         "same as for the gRPC port",
         "Private key (PEM) of the certificate in RNACOS_HTTP_TLS_CERT_FILE.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_TLS_CLIENT_CA_FILE",
@@ -260,7 +260,7 @@ pub const SETTINGS: &[Setting] = &[
         "CA certificates (PEM) for verifying clients. If set, a client that connects to either port with TLS must \
          present a certificate signed by one of these CAs. Other nodes are exempt.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.1",
         "RNACOS_DATA_DIR",
@@ -269,7 +269,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_CONFIG_DB_DIR",
         "Data directory of this node. Takes precedence over RNACOS_CONFIG_DB_DIR.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.1",
         "RNACOS_CONFIG_DB_DIR",
@@ -278,7 +278,7 @@ pub const SETTINGS: &[Setting] = &[
         "nacos_db",
         "Legacy name of RNACOS_DATA_DIR. A relative path is resolved against the working directory.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.1",
         "RNACOS_DISK_RESERVE",
@@ -289,7 +289,7 @@ pub const SETTINGS: &[Setting] = &[
          the disk; reads and deletes still work. The next table compaction needs up to about 900 MiB in addition. \
          Units: KiB, MiB, GiB.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.5.0",
         "RNACOS_RETENTION_INTERVAL_MS",
@@ -299,7 +299,7 @@ pub const SETTINGS: &[Setting] = &[
         "Interval at which the oldest day of expired history and audit log entries is deleted. Nothing is deleted \
          until the clock has run this long without a jump. Reduce it only for tests.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_DIR",
@@ -308,7 +308,7 @@ pub const SETTINGS: &[Setting] = &[
         "none: no scheduled backups",
         "Directory for the scheduled backups of this node, preferably on another volume. Multiple nodes can share it.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_EVERY",
@@ -317,7 +317,7 @@ pub const SETTINGS: &[Setting] = &[
         "24h",
         "Interval between scheduled backups. Units: m, h, d.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_KEEP",
@@ -328,7 +328,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             STORAGE,
             "0.2",
             "RNACOS_BACKUP_TOKEN",
@@ -338,7 +338,7 @@ pub const SETTINGS: &[Setting] = &[
             "Token for `GET /rnacos/backup?token=…`, which returns a backup to scripts written for r-nacos. At least 32 characters.",
         )
     },
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_NODE_ID",
@@ -348,7 +348,7 @@ pub const SETTINGS: &[Setting] = &[
         "ID of this node: a positive integer, unique in the cluster. A Kubernetes pod name also works: `rnacos-0` is \
          node 1.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_NODE_ADDR",
@@ -357,7 +357,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_SDK_HOST (127.0.0.1 if that is 0.0.0.0) and gRPC port",
         "Address at which the other nodes reach the gRPC port of this node. The host can be a DNS name.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.4",
         "RNACOS_CLIENT_ADDR",
@@ -367,7 +367,7 @@ pub const SETTINGS: &[Setting] = &[
         "Address at which clients reach the HTTP port of this node. If it is set on every node, `/nacos/serverlist` \
          lists these addresses without authentication, for SDKs configured with an `endpoint`.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_AUTO_INIT",
@@ -378,7 +378,7 @@ pub const SETTINGS: &[Setting] = &[
         "Bootstrap a new cluster if the data directory is empty. Used only at the first start. Set it to false on \
          the first node once a second node has joined.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_JOIN_ADDR",
@@ -388,7 +388,7 @@ pub const SETTINGS: &[Setting] = &[
         "gRPC address of any member of the cluster to join. Used only at the first start; after that, the node reads \
          the members from its data directory.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.2",
         "RNACOS_RAFT_MEMBERS",
@@ -399,7 +399,7 @@ pub const SETTINGS: &[Setting] = &[
          on all nodes, and do not set RNACOS_RAFT_AUTO_INIT or RNACOS_RAFT_JOIN_ADDR. The first node in the list \
          bootstraps the cluster when all nodes are reachable. A node that has lost its disk rejoins automatically.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.3",
         "RNACOS_CLUSTER_NAME",
@@ -409,7 +409,7 @@ pub const SETTINGS: &[Setting] = &[
         "Cluster name shown in the web console, such as `shanghai-prod`, to distinguish clusters. At most 40 \
          characters in any language. Use the same value on all nodes.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.3",
         "RNACOS_CLUSTER_COLOUR",
@@ -421,7 +421,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             CLUSTER,
             "0.1",
             "RNACOS_CLUSTER_TOKEN",
@@ -433,7 +433,7 @@ pub const SETTINGS: &[Setting] = &[
              an environment variable or a file: flags are visible in the process list.",
         )
     },
-    row(
+    define_setting(
         CLUSTER,
         "0.2",
         "RNACOS_PEER_TLS",
@@ -442,7 +442,7 @@ pub const SETTINGS: &[Setting] = &[
         "off",
         "TLS between nodes. `prefer`: with nodes that have a certificate (`RNACOS_GRPC_TLS_CERT_FILE`). `require`: with all nodes on other machines.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.2",
         "RNACOS_FEATURE_LEVEL_MAX",
@@ -452,7 +452,7 @@ pub const SETTINGS: &[Setting] = &[
         "Highest feature level that the cluster may reach while a member runs with this setting. Use it to allow a \
          downgrade to the previous version. It does not lower a level that the cluster has already reached.",
     ),
-    row(
+    define_setting(
         CONFIG,
         "0.1",
         "RNACOS_CONFIG_MAX_CONTENT",
@@ -461,7 +461,7 @@ pub const SETTINGS: &[Setting] = &[
         "10485760",
         "Maximum size of the content of a config. Larger content is rejected. At most 10 MiB.",
     ),
-    row(
+    define_setting(
         CONFIG,
         "0.1",
         "RNACOS_CONFIG_HISTORY_MAX",
@@ -471,7 +471,7 @@ pub const SETTINGS: &[Setting] = &[
         "Number of history entries to keep per config. The oldest are deleted first. Entries older than 30 days are \
          also deleted.",
     ),
-    row(
+    define_setting(
         CONFIG,
         "0.1",
         "RNACOS_CONFIG_DEFAULT_CONSISTENCY",
@@ -482,7 +482,7 @@ pub const SETTINGS: &[Setting] = &[
          node, which can be milliseconds behind. `linearizable`: includes every write acknowledged before the read \
          started; requires the leader.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECKS",
@@ -493,7 +493,7 @@ pub const SETTINGS: &[Setting] = &[
          can use these checks to probe hosts that this server can reach. With `off`, an instance keeps the health \
          status set at registration, or later by a client or operator.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.4",
         "RNACOS_NAMING_KEEP_LOST",
@@ -504,7 +504,7 @@ pub const SETTINGS: &[Setting] = &[
          proxy close at the same time, or most of them and at least 50, their instances are kept for up to 60 s \
          while the clients reconnect. Other instances behind the proxy are removed 2 s after their connection closes.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
@@ -514,7 +514,7 @@ pub const SETTINGS: &[Setting] = &[
         "Additional CIDR ranges that health checks may connect to, such as `127.0.0.0/8,fe80::/10`. By default, \
          loopback, link-local, multicast and cloud metadata addresses are blocked.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_PORTS",
@@ -523,7 +523,7 @@ pub const SETTINGS: &[Setting] = &[
         "1-65535",
         "Ports that health checks may connect to, such as `80,8000-8999`.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.2",
         "RNACOS_NAMING_METADATA_MAX",
@@ -533,7 +533,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum total length of the metadata keys and values of an instance, cluster or service. At most 32768. Use \
          the same value on all nodes. Corresponds to `nacos.naming.service.metadata.length` in Nacos.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_KEEP_EMPTY_SERVICES",
@@ -543,7 +543,7 @@ pub const SETTINGS: &[Setting] = &[
         "Keep empty services that were created explicitly or have settings. By default, they are deleted with their \
          settings after 60 s without an instance, as in Nacos.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_PORT",
@@ -552,7 +552,7 @@ pub const SETTINGS: &[Setting] = &[
         "0",
         "Port on which this node serves DNS queries for services over UDP and TCP, such as 5353. 0 disables it.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_HOST",
@@ -562,7 +562,7 @@ pub const SETTINGS: &[Setting] = &[
         "Address that the DNS port listens on. Any client that can reach it can look up services in the served \
          namespaces without authentication.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_NAMESPACES",
@@ -571,7 +571,7 @@ pub const SETTINGS: &[Setting] = &[
         "public; none if client authentication is enabled",
         "IDs of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_TTL",
@@ -580,7 +580,7 @@ pub const SETTINGS: &[Setting] = &[
         "5",
         "TTL of DNS responses: how long resolvers may cache them. At most 3600.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_SUFFIX",
@@ -589,7 +589,7 @@ pub const SETTINGS: &[Setting] = &[
         "nacos",
         "Domain suffix of the DNS names of services.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_OPEN_API_AUTH",
@@ -601,7 +601,7 @@ pub const SETTINGS: &[Setting] = &[
          an administrator enables client authentication for the whole cluster; until then, nodes behave as with \
          `observe`.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_ADMIN_AUTH",
@@ -611,7 +611,7 @@ pub const SETTINGS: &[Setting] = &[
         "Require authentication for administration: namespaces, cluster, switches, connections and `/v3/admin/`. \
          `auto`: once an administrator exists, or from the first request if RNACOS_INIT_ADMIN_PASSWORD is set.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_CONSOLE_AUTH",
@@ -621,7 +621,7 @@ pub const SETTINGS: &[Setting] = &[
         "Require authentication for all routes under `/v3/console/`, and for users, roles and permissions. `false` \
          takes effect only if RNACOS_SDK_HOST and RNACOS_CONSOLE_HOST are loopback addresses.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_INIT_ADMIN_USERNAME",
@@ -632,7 +632,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_INIT_ADMIN_PASSWORD",
@@ -645,7 +645,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_TOKEN_SECRET_KEY",
@@ -656,7 +656,7 @@ pub const SETTINGS: &[Setting] = &[
              comma-separated secrets, the first is used for signing and both are accepted.",
         )
     },
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_API_LOGIN_TIMEOUT",
@@ -665,7 +665,7 @@ pub const SETTINGS: &[Setting] = &[
         "18000",
         "Lifetime of a login token.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.3",
         "RNACOS_AI_PUBLIC",
@@ -675,7 +675,7 @@ pub const SETTINGS: &[Setting] = &[
         "Allow anonymous read access to MCP servers and skills with scope `PUBLIC`: under `/v0.1/servers` and \
          `/registry`, and `GET /v3/client/ai/skills`.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.3",
         "RNACOS_CONSOLE_LOGIN_TIMEOUT",
@@ -684,7 +684,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_API_LOGIN_TIMEOUT",
         "Idle timeout of a web console session.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_LOGIN_FAILURES_PER_MINUTE",
@@ -694,7 +694,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum number of failed logins per user from one address. Additional attempts are rejected for up to a \
          minute. The limit per address across all users is 20 times as high.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_AUDIT_DAYS",
@@ -704,7 +704,7 @@ pub const SETTINGS: &[Setting] = &[
         "Number of days to keep audit log entries, which record who changed what. At most one million entries are \
          kept.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_PASSWORD_POLICY",
@@ -713,7 +713,7 @@ pub const SETTINGS: &[Setting] = &[
         "default",
         "Policy for new passwords. `default`: at least 8 characters, and not one of ten well-known passwords.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_SERVER_IDENTITY_KEY",
@@ -724,7 +724,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_SERVER_IDENTITY_VALUE",
@@ -734,7 +734,7 @@ pub const SETTINGS: &[Setting] = &[
             "Secret value of the header named by RNACOS_SERVER_IDENTITY_KEY.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_URL",
@@ -744,7 +744,7 @@ pub const SETTINGS: &[Setting] = &[
         "URL of the LDAP server, such as `ldaps://ldap.example.com`. Separate multiple servers of the same directory \
          with commas. See [the LDAP guide](../guides/ldap.md) for all LDAP settings.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_STARTTLS",
@@ -753,7 +753,7 @@ pub const SETTINGS: &[Setting] = &[
         "false",
         "Use StartTLS on `ldap://` connections before sending anything else.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_CA_FILE",
@@ -762,7 +762,7 @@ pub const SETTINGS: &[Setting] = &[
         "the system CA certificates",
         "CA certificates (PEM) for verifying the LDAP server, or the certificate of the LDAP server itself.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_BIND_DN",
@@ -773,7 +773,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             EXTERNAL_AUTH,
             "0.3",
             "RNACOS_LDAP_BIND_PASSWORD",
@@ -783,7 +783,7 @@ pub const SETTINGS: &[Setting] = &[
             "Password for RNACOS_LDAP_BIND_DN.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_BIND_PASSWORD_FILE",
@@ -793,7 +793,7 @@ pub const SETTINGS: &[Setting] = &[
         "File that contains the bind password, instead of RNACOS_LDAP_BIND_PASSWORD. The server reads it each time \
          it needs the password.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_BASE_DN",
@@ -802,7 +802,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "Base DN for users.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_FILTER",
@@ -812,7 +812,7 @@ pub const SETTINGS: &[Setting] = &[
         "Search filter for users; `%s` is replaced by the username. For Active Directory: `(sAMAccountName=%s)`. The \
          default applies only with RNACOS_LDAP_BIND_DN.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DN",
@@ -821,7 +821,7 @@ pub const SETTINGS: &[Setting] = &[
         "cn=%s and uid=%s, under RNACOS_LDAP_USER_BASE_DN",
         "DN with which users bind if RNACOS_LDAP_BIND_DN is not set; `%s` is replaced by the username.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_GROUP_BASE_DN",
@@ -830,7 +830,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "Base DN for groups.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_GROUP_FILTER",
@@ -840,7 +840,7 @@ pub const SETTINGS: &[Setting] = &[
         "Search filter for the groups of a member; `%s` is replaced by the DN of the member. For example \
          `(member=%s)`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_ROLES",
@@ -851,7 +851,7 @@ pub const SETTINGS: &[Setting] = &[
          is a full DN, or the `cn` of an entry directly under RNACOS_LDAP_GROUP_BASE_DN. Use the same value on all \
          nodes.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_ENABLE",
@@ -860,7 +860,7 @@ pub const SETTINGS: &[Setting] = &[
         "true if RNACOS_LDAP_URL is set",
         "For r-nacos compatibility. With `false`, the other LDAP settings have no effect.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_ADMIN_GROUP",
@@ -869,7 +869,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "For r-nacos compatibility: groups mapped to ROLE_ADMIN.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DEVELOPER_GROUP",
@@ -878,7 +878,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "For r-nacos compatibility: groups mapped to the role `developer`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DEFAULT_ROLE",
@@ -887,7 +887,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "For r-nacos compatibility: role of every user who logs in with LDAP: ROLE_ADMIN, `developer` or `visitor`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_ISSUER",
@@ -897,7 +897,7 @@ pub const SETTINGS: &[Setting] = &[
         "Issuer URL of the OpenID Connect identity provider, exactly as in its `issuer` field. See \
          [the SSO guide](../guides/sso.md) for the settings of several providers.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_CLIENT_ID",
@@ -908,7 +908,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             EXTERNAL_AUTH,
             "0.3",
             "RNACOS_OIDC_CLIENT_SECRET",
@@ -918,7 +918,7 @@ pub const SETTINGS: &[Setting] = &[
             "Client secret of this server at the identity provider.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_CLIENT_SECRET_FILE",
@@ -928,7 +928,7 @@ pub const SETTINGS: &[Setting] = &[
         "File that contains the client secret, instead of RNACOS_OIDC_CLIENT_SECRET. It is read at each login, so it \
          can be replaced without a restart.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_REDIRECT_URL",
@@ -939,7 +939,7 @@ pub const SETTINGS: &[Setting] = &[
          `https://nacos.example.com/v3/auth/oidc/callback`. Register the same URL at the provider. Any node can \
          serve it.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_SCOPES",
@@ -948,7 +948,7 @@ pub const SETTINGS: &[Setting] = &[
         "openid profile email",
         "Scopes to request from the identity provider, separated by spaces.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_USER_CLAIM",
@@ -957,7 +957,7 @@ pub const SETTINGS: &[Setting] = &[
         "preferred_username, else email, else sub",
         "Claim that contains the username for a new user.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_GROUPS_CLAIM",
@@ -966,7 +966,7 @@ pub const SETTINGS: &[Setting] = &[
         "groups",
         "Claim that contains the groups, or a path to it, such as `realm_access.roles`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_ROLES",
@@ -976,7 +976,7 @@ pub const SETTINGS: &[Setting] = &[
         "Mapping of groups to roles, such as `ROLE_ADMIN=ops;shop=/shop/dev`, or of OAuth clients to roles: \
          `shop=client:shop-ci`. Use the same value on all nodes.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_BUTTON",
@@ -985,7 +985,7 @@ pub const SETTINGS: &[Setting] = &[
         "Log in with your company account",
         "Label of the SSO button on the login page.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_AUDIENCE",
@@ -995,7 +995,7 @@ pub const SETTINGS: &[Setting] = &[
         "Audience (`aud`) of the provider's access tokens that applications may use instead of a token of this \
          server.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_PASSWORD_LOGIN",
@@ -1005,7 +1005,7 @@ pub const SETTINGS: &[Setting] = &[
         "Allow users to log in to the console with a local password. With `false`, only administrators can. \
          Applications are not affected.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_ENABLE",
@@ -1015,7 +1015,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: enable login with a plain OAuth 2 provider. Otherwise, the other RNACOS_OAUTH2_* \
          settings have no effect.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_CLIENT_ID",
@@ -1026,7 +1026,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             EXTERNAL_AUTH,
             "0.3",
             "RNACOS_OAUTH2_CLIENT_SECRET",
@@ -1036,7 +1036,7 @@ pub const SETTINGS: &[Setting] = &[
             "For r-nacos compatibility: client secret of this server at the provider.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_REDIRECT_URI",
@@ -1046,7 +1046,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL to which the provider redirects users after login. It must end with \
          `/rnacos/p/login` or `/v3/auth/oidc/callback`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_SERVER_URL",
@@ -1055,7 +1055,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "For r-nacos compatibility: base URL of the provider.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_AUTHORIZATION_URL",
@@ -1064,7 +1064,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OAUTH2_SERVER_URL/oauth/authorize",
         "For r-nacos compatibility: URL of the authorization endpoint.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_TOKEN_URL",
@@ -1073,7 +1073,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OAUTH2_SERVER_URL/oauth/token",
         "For r-nacos compatibility: URL of the token endpoint.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USERINFO_URL",
@@ -1082,7 +1082,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OAUTH2_SERVER_URL/oauth/userinfo",
         "For r-nacos compatibility: URL of the user info endpoint.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_SCOPES",
@@ -1091,7 +1091,7 @@ pub const SETTINGS: &[Setting] = &[
         "openid profile",
         "For r-nacos compatibility: scopes to request from the provider.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USERNAME_CLAIM_NAME",
@@ -1100,7 +1100,7 @@ pub const SETTINGS: &[Setting] = &[
         "username",
         "For r-nacos compatibility: field that contains the username for a new user.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME",
@@ -1109,7 +1109,7 @@ pub const SETTINGS: &[Setting] = &[
         "name",
         "For r-nacos compatibility: field that contains the display name shown in the console.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USER_DEFAULT_ROLE",
@@ -1119,7 +1119,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: role of every user who logs in through the provider: ROLE_ADMIN, `developer` or \
          `visitor`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_BUTTON",
@@ -1128,7 +1128,7 @@ pub const SETTINGS: &[Setting] = &[
         "Log in with your company account",
         "For r-nacos compatibility: label of the SSO button on the login page.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_WRITE_TIMEOUT_MS",
@@ -1138,7 +1138,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum time that a write or a linearizable read waits for a leader and a quorum before the server returns \
          an error. Keep it below 3 s, the SDK timeout.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.4",
         "RNACOS_MEMORY",
@@ -1149,7 +1149,7 @@ pub const SETTINGS: &[Setting] = &[
          subscriptions are derived from it. Set it if the node shares a machine with other programs and has no \
          memory limit of its own.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_SHUTDOWN_TIMEOUT_SECOND",
@@ -1158,7 +1158,7 @@ pub const SETTINGS: &[Setting] = &[
         "10",
         "Maximum time for in-flight requests to finish after SIGTERM before the process exits.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_ENABLE_METRICS",
@@ -1167,7 +1167,7 @@ pub const SETTINGS: &[Setting] = &[
         "true",
         "Serve `/metrics` in the Prometheus text format.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.3",
         "RNACOS_WEBHOOK_NETWORKS",
@@ -1179,7 +1179,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             OPERATION_HELP_GROUP,
             "0.3",
             "RNACOS_HTTP_PROXY",
@@ -1190,7 +1190,7 @@ pub const SETTINGS: &[Setting] = &[
              names, so the server checks only literal IP addresses in webhook URLs.",
         )
     },
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.4",
         "RNACOS_NO_PROXY",
@@ -1200,7 +1200,7 @@ pub const SETTINGS: &[Setting] = &[
         "Hosts that bypass RNACOS_HTTP_PROXY, such as `example.com,10.0.0.0/8`. A domain includes its subdomains. A \
          CIDR range matches only literal IP addresses in a URL.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RUST_LOG",
@@ -1209,7 +1209,7 @@ pub const SETTINGS: &[Setting] = &[
         "info",
         "Log level, or levels by module: `level,module=level,...`. Logs go to standard error.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_LOG_FORMAT",
@@ -1293,7 +1293,7 @@ pub fn find(name: &str) -> Option<&'static Setting> {
 }
 
 /// Renders the settings as Markdown, for docs/reference/settings.md: a section with a table for each group.
-pub fn markdown() -> String {
+pub fn settings_markdown() -> String {
     let mut text = String::new();
     let mut group = "";
     for setting in SETTINGS {
@@ -1318,7 +1318,7 @@ pub fn markdown() -> String {
 }
 
 /// Renders the unsupported r-nacos variables as a Markdown table.
-pub fn unsupported_markdown() -> String {
+pub fn unsupported_variables_markdown() -> String {
     let mut text = String::from("| r-nacos variable | Reason, or replacement |\n|---|---|\n");
     for variable in UNSUPPORTED_VARIABLES {
         text.push_str(&format!("| `{}` | {} |\n", variable.name, variable.why));

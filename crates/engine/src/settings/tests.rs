@@ -18,7 +18,7 @@ fn no_file(_: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// Reads settings from flags, the environment and the file `env01`, which `-e env01` names.
-fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<Loaded, Mistakes> {
+fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<LoadedSettings, Mistakes> {
     let mut flags = BTreeMap::new();
     let mut named = None;
     for pair in arguments.chunks(2) {
@@ -41,7 +41,7 @@ fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Resu
     })
 }
 
-fn setting_errors(result: Result<Loaded, Mistakes>) -> Vec<Mistake> {
+fn setting_errors(result: Result<LoadedSettings, Mistakes>) -> Vec<Mistake> {
     match result {
         Err(errors) => errors.0,
         other => panic!("mistakes expected, got {other:?}"),

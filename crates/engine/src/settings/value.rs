@@ -68,7 +68,7 @@ pub(super) fn parse_display_name(value: &str) -> ParseResult<String> {
 }
 
 /// Parses a CSS colour with six hex digits.
-pub(super) fn colour(value: &str) -> ParseResult<String> {
+pub(super) fn parse_colour(value: &str) -> ParseResult<String> {
     let digits = value.strip_prefix('#').unwrap_or_default();
     if digits.len() != 6 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return Err("expected a colour such as #1a7f37".to_owned());
@@ -76,7 +76,7 @@ pub(super) fn colour(value: &str) -> ParseResult<String> {
     Ok(value.to_owned())
 }
 
-pub(super) fn secret(value: &str) -> ParseResult<Secret> {
+pub(super) fn parse_secret(value: &str) -> ParseResult<Secret> {
     if value.len() < 8 {
         return Err("expected at least 8 characters".to_owned());
     }
@@ -84,7 +84,7 @@ pub(super) fn secret(value: &str) -> ParseResult<Secret> {
 }
 
 /// Parses a proxy URL, which may contain a password.
-pub(super) fn proxy(value: &str) -> ParseResult<Secret> {
+pub(super) fn parse_proxy_url(value: &str) -> ParseResult<Secret> {
     let address = value
         .strip_prefix("http://")
         .map(|rest| rest.trim_end_matches('/'));
@@ -95,7 +95,7 @@ pub(super) fn proxy(value: &str) -> ParseResult<Secret> {
     }
 }
 
-pub(super) fn port(value: &str) -> ParseResult<u16> {
+pub(super) fn parse_port(value: &str) -> ParseResult<u16> {
     value
         .parse()
         .map_err(|_| "expected a port (0 to 65535)".to_owned())
@@ -114,12 +114,12 @@ pub(super) fn parse_count(value: &str) -> ParseResult<usize> {
         .and_then(|n| usize::try_from(n).map_err(|_| "the number is too large".to_owned()))
 }
 
-pub(super) fn parse_integer_in_range(value: &str, least: u64, most: u64) -> ParseResult<u64> {
-    let expected = || format!("expected an integer from {least} to {most}");
+pub(super) fn parse_integer_in_range(value: &str, least: u64, max: u64) -> ParseResult<u64> {
+    let expected = || format!("expected an integer from {least} to {max}");
     value
         .parse()
         .ok()
-        .filter(|n| (least..=most).contains(n))
+        .filter(|n| (least..=max).contains(n))
         .ok_or_else(expected)
 }
 
@@ -127,7 +127,7 @@ pub(super) fn parse_integer_in_range(value: &str, least: u64, most: u64) -> Pars
 ///
 /// # Errors
 /// The value is not a boolean.
-pub fn boolean(value: &str) -> ParseResult<bool> {
+pub fn parse_boolean(value: &str) -> ParseResult<bool> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "1" | "yes" | "on" => Ok(true),
         "false" | "0" | "no" | "off" => Ok(false),
@@ -135,7 +135,7 @@ pub fn boolean(value: &str) -> ParseResult<bool> {
     }
 }
 
-pub(super) fn ip(value: &str) -> ParseResult<IpAddr> {
+pub(super) fn parse_ip_address(value: &str) -> ParseResult<IpAddr> {
     if value.eq_ignore_ascii_case("localhost") {
         return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
     }
@@ -149,7 +149,7 @@ pub(super) fn ip(value: &str) -> ParseResult<IpAddr> {
 ///
 /// # Errors
 /// Returns a description of the expected format.
-pub fn host_port(value: &str) -> Result<String, String> {
+pub fn parse_host_port(value: &str) -> Result<String, String> {
     let expected = || "expected host:port, such as 10.0.0.1:9848".to_owned();
     let (host, port) = value.rsplit_once(':').ok_or_else(expected)?;
     let is_v6 = host.starts_with('[') && host.ends_with(']');
@@ -161,23 +161,23 @@ pub fn host_port(value: &str) -> Result<String, String> {
 }
 
 /// Parses the `host:port` at which clients can reach the HTTP port.
-pub(super) fn client_address(value: &str) -> ParseResult<String> {
+pub(super) fn parse_client_address(value: &str) -> ParseResult<String> {
     let is_any = value
         .parse()
         .is_ok_and(|address: SocketAddr| address.ip().is_unspecified());
-    let address = host_port(value).ok().filter(|_| !is_any);
+    let address = parse_host_port(value).ok().filter(|_| !is_any);
     address.ok_or_else(|| {
         "expected the host:port at which clients reach this node, such as 10.0.0.1:8848".to_owned()
     })
 }
 
 /// Parses a comma-separated list of `host:port`.
-pub(super) fn addresses(value: &str) -> ParseResult<Vec<String>> {
-    value.split(',').map(|one| host_port(one.trim())).collect()
+pub(super) fn parse_addresses(value: &str) -> ParseResult<Vec<String>> {
+    value.split(',').map(|one| parse_host_port(one.trim())).collect()
 }
 
 /// Parses a positive number, or the name of a StatefulSet pod: `rnacos-0` is node 1.
-pub(super) fn node_id(value: &str) -> ParseResult<u64> {
+pub(super) fn parse_node_id(value: &str) -> ParseResult<u64> {
     match value.rsplit_once('-') {
         Some((name, ordinal)) if !name.is_empty() => {
             let ordinal: Option<u64> = ordinal.parse().ok();
@@ -209,7 +209,7 @@ pub(super) fn parse_byte_size(value: &str) -> ParseResult<u64> {
 ///
 /// # Errors
 /// Returns a description of the expected format.
-pub fn interval(value: &str) -> Result<std::time::Duration, String> {
+pub fn parse_interval(value: &str) -> Result<std::time::Duration, String> {
     let expected = || "expected a duration such as 90m, 6h or 1d".to_owned();
     let (number, unit) = value.split_at(value.trim_end_matches(|c: char| c.is_ascii_alphabetic()).len());
     let seconds: u64 = match unit.to_ascii_lowercase().as_str() {
@@ -224,7 +224,7 @@ pub fn interval(value: &str) -> Result<std::time::Duration, String> {
 }
 
 /// Parses a comma-separated list of origins, as browsers send them.
-pub(super) fn origins(value: &str) -> ParseResult<Vec<String>> {
+pub(super) fn parse_origins(value: &str) -> ParseResult<Vec<String>> {
     let origin = |text: &str| {
         let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
         let (_, host) = text.split_once("://")?;
@@ -237,7 +237,7 @@ pub(super) fn origins(value: &str) -> ParseResult<Vec<String>> {
 }
 
 /// Parses a comma-separated list of host names.
-pub(super) fn host_names(value: &str) -> ParseResult<Vec<String>> {
+pub(super) fn parse_host_names(value: &str) -> ParseResult<Vec<String>> {
     let name = |text: &str| {
         let text = text.trim().to_ascii_lowercase();
         (!text.is_empty() && !text.contains([':', '/', '*', ' '])).then_some(text)
@@ -247,14 +247,14 @@ pub(super) fn host_names(value: &str) -> ParseResult<Vec<String>> {
 }
 
 /// Parses a comma-separated list of networks.
-pub(super) fn networks(value: &str) -> ParseResult<Vec<Subnet>> {
+pub(super) fn parse_networks(value: &str) -> ParseResult<Vec<Subnet>> {
     let each = value.split(',').map(|text| text.trim().parse::<Subnet>());
     each.collect::<Result<_, _>>()
         .map_err(|_| "expected a comma-separated list of CIDR ranges such as 127.0.0.0/8".to_owned())
 }
 
 /// Parses a comma-separated list of ports and port ranges.
-pub(super) fn port_ranges(value: &str) -> ParseResult<Vec<RangeInclusive<u16>>> {
+pub(super) fn parse_port_ranges(value: &str) -> ParseResult<Vec<RangeInclusive<u16>>> {
     let range = |text: &str| {
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         let range = first.trim().parse().ok()?..=last.trim().parse().ok()?;
@@ -284,7 +284,7 @@ mod tests {
     #[test]
     fn addresses_are_parsed() {
         for good in ["127.0.0.1:9848", "node-1.example:9848", "[::1]:9848"] {
-            assert_eq!(host_port(good).as_deref(), Ok(good));
+            assert_eq!(parse_host_port(good).as_deref(), Ok(good));
         }
         for bad in [
             "",
@@ -297,18 +297,18 @@ mod tests {
             "http://h:1",
             "a b:1",
         ] {
-            assert!(host_port(bad).is_err(), "{bad}");
+            assert!(parse_host_port(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn port_ranges_and_networks_are_parsed() {
-        assert_eq!(port_ranges("80, 8000-8999"), Ok(vec![80..=80, 8_000..=8_999]));
+        assert_eq!(parse_port_ranges("80, 8000-8999"), Ok(vec![80..=80, 8_000..=8_999]));
         for bad in ["", "0", "80-", "90-80", "65536", "a", "1-2-3", "80,"] {
-            assert!(port_ranges(bad).is_err(), "{bad}");
+            assert!(parse_port_ranges(bad).is_err(), "{bad}");
         }
-        assert_eq!(networks("127.0.0.0/8, ::1").map(|all| all.len()), Ok(2));
-        assert!(networks("").is_err() && networks("10.0.0.0/8,x").is_err());
+        assert_eq!(parse_networks("127.0.0.0/8, ::1").map(|all| all.len()), Ok(2));
+        assert!(parse_networks("").is_err() && parse_networks("10.0.0.0/8,x").is_err());
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub struct JsonStringCache(Mutex<CachedStrings>);
 #[derive(Debug, Default)]
 struct CachedStrings {
     /// Keyed by the address and length of the string, because a client could craft checksum collisions.
-    texts: HashMap<(usize, usize), CachedString>,
+    entries: HashMap<(usize, usize), CachedString>,
     /// Total size of the cached strings.
     bytes: usize,
 }
@@ -34,7 +34,7 @@ struct CachedString {
     /// Set to `None` if the string is not valid UTF-8.
     json: Arc<OnceCell<Option<SharedJson>>>,
     /// True if the string was requested since the last sweep.
-    is_wanted: bool,
+    recently_used: bool,
 }
 
 impl JsonStringCache {
@@ -60,7 +60,7 @@ impl JsonStringCache {
         loop {
             tokio::time::sleep(SWEEP_INTERVAL).await;
             self.lock()
-                .evict_unused(|text| std::mem::take(&mut text.is_wanted));
+                .evict_unused(|text| std::mem::take(&mut text.recently_used));
         }
     }
 
@@ -73,8 +73,8 @@ impl JsonStringCache {
 impl CachedStrings {
     fn find(&mut self, plain: &Bytes) -> Arc<OnceCell<Option<SharedJson>>> {
         let place = (plain.as_ptr().addr(), plain.len());
-        if let Some(text) = self.texts.get_mut(&place) {
-            text.is_wanted = true;
+        if let Some(text) = self.entries.get_mut(&place) {
+            text.recently_used = true;
             return Arc::clone(&text.json);
         }
         if self.bytes + plain.len() > CACHE_BYTES_MAX {
@@ -84,16 +84,16 @@ impl CachedStrings {
         let text = CachedString {
             plain: plain.clone(),
             json: Arc::clone(&json),
-            is_wanted: true,
+            recently_used: true,
         };
-        self.texts.insert(place, text);
+        self.entries.insert(place, text);
         self.bytes += plain.len();
         json
     }
 
     /// Evicts the strings that no client is receiving or waiting for, unless `keeps` is true for them.
     fn evict_unused(&mut self, keeps: impl Fn(&mut CachedString) -> bool) {
-        self.texts.retain(|_, text| {
+        self.entries.retain(|_, text| {
             let is_received = text
                 .json
                 .get()
@@ -102,7 +102,7 @@ impl CachedStrings {
             let is_in_use = is_received || Arc::strong_count(&text.json) > 1;
             keeps(text) || is_in_use
         });
-        self.bytes = self.texts.values().map(|text| text.plain.len()).sum();
+        self.bytes = self.entries.values().map(|text| text.plain.len()).sum();
     }
 }
 
@@ -150,16 +150,16 @@ mod tests {
             string_of_size(SHARED_JSON_BYTES_MIN),
             string_of_size(SHARED_JSON_BYTES_MIN),
         );
-        let under_way = encoded_bytes(&texts, &slow).await;
+        let in_flight = encoded_bytes(&texts, &slow).await;
         drop(encoded_bytes(&texts, &quick).await);
         let kept_after_sweeps = async |sweeps: u32| {
             let time = SWEEP_INTERVAL * sweeps + SWEEP_INTERVAL / 2;
             assert!(tokio::time::timeout(time, texts.sweep()).await.is_err());
-            texts.lock().texts.len()
+            texts.lock().entries.len()
         };
         assert_eq!((kept_after_sweeps(1).await, kept_after_sweeps(5).await), (2, 1));
-        assert_eq!(encoded_bytes(&texts, &slow).await.as_ptr(), under_way.as_ptr());
-        drop(under_way);
+        assert_eq!(encoded_bytes(&texts, &slow).await.as_ptr(), in_flight.as_ptr());
+        drop(in_flight);
         assert_eq!(kept_after_sweeps(2).await, 0);
     }
 
@@ -171,6 +171,6 @@ mod tests {
             kept.find(&vec![0; 10 << 20].into());
             assert!(kept.bytes <= CACHE_BYTES_MAX);
         }
-        assert!(kept.texts.values().any(|text| Arc::ptr_eq(&text.json, &awaited)));
+        assert!(kept.entries.values().any(|text| Arc::ptr_eq(&text.json, &awaited)));
     }
 }

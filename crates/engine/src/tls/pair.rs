@@ -104,14 +104,14 @@ impl CertificateKeyPair {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn read(certificates: &Path, key: &Path) -> Result<CertificateKeyPair, TlsError> {
-        CertificateKeyPair::decode([read(certificates)?, read(key)?])
+        CertificateKeyPair::decode([read_pem_file(certificates)?, read_pem_file(key)?])
     }
 
     /// Decodes the contents of the certificate and key files. The file names are used in errors.
     pub(super) fn decode(contents: [NamedFileContent; 2]) -> Result<CertificateKeyPair, TlsError> {
         let [(chain, chain_pem), (key, key_pem)] = &contents;
-        let ders = certificates(chain, chain_pem)?;
-        let der = private_key(key, key_pem)?;
+        let ders = parse_certificates(chain, chain_pem)?;
+        let der = parse_private_key(key, key_pem)?;
         let shown = ders.iter().map(Certificate::from_der).collect();
         let unusable = |error: rustls::Error| match error {
             rustls::Error::InconsistentKeys(_) => TlsError::Mismatch {
@@ -119,10 +119,10 @@ impl CertificateKeyPair {
                 key: key.to_owned(),
             },
             // Certificate and key are decoded in one step; the error variant shows which of them is invalid.
-            rustls::Error::InvalidCertificate(why) => {
-                invalid_content(chain, format!("contains an invalid certificate: {why:?}"))
+            rustls::Error::InvalidCertificate(reason) => {
+                invalid_content_error(chain, format!("contains an invalid certificate: {reason:?}"))
             }
-            other => invalid_content(key, format!("contains an invalid private key: {other}")),
+            other => invalid_content_error(key, format!("contains an invalid private key: {other}")),
         };
         let certified = CertifiedKey::from_der(ders, der, &ring::default_provider()).map_err(unusable)?;
         Ok(CertificateKeyPair {
@@ -158,16 +158,16 @@ impl ClientCaBundle {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn read(file: &Path) -> Result<ClientCaBundle, TlsError> {
-        ClientCaBundle::decode(read(file)?)
+        ClientCaBundle::decode(read_pem_file(file)?)
     }
 
     /// Decodes the contents of the file. The file name is used in errors.
     pub(super) fn decode(contents: NamedFileContent) -> Result<ClientCaBundle, TlsError> {
         let (file, pem) = &contents;
-        let ders = certificates(file, pem)?;
+        let ders = parse_certificates(file, pem)?;
         let shown = ders.iter().map(Certificate::from_der).collect();
         let unusable =
-            |why: String| invalid_content(file, format!("contains no valid CA certificate: {why}"));
+            |reason: String| invalid_content_error(file, format!("contains no valid CA certificate: {reason}"));
         let mut roots = RootCertStore::empty();
         for der in ders {
             roots.add(der).map_err(|error| unusable(error.to_string()))?;
@@ -182,7 +182,7 @@ impl ClientCaBundle {
     }
 }
 
-fn read(path: &Path) -> Result<NamedFileContent, TlsError> {
+fn read_pem_file(path: &Path) -> Result<NamedFileContent, TlsError> {
     let read = || {
         let mut bytes = Vec::new();
         File::open(path)?
@@ -199,7 +199,7 @@ fn read(path: &Path) -> Result<NamedFileContent, TlsError> {
     })
 }
 
-fn invalid_content(path: &Path, problem: impl Into<String>) -> TlsError {
+fn invalid_content_error(path: &Path, problem: impl Into<String>) -> TlsError {
     TlsError::Contents {
         path: path.to_owned(),
         problem: problem.into(),
@@ -207,11 +207,11 @@ fn invalid_content(path: &Path, problem: impl Into<String>) -> TlsError {
 }
 
 /// Parses all certificates of a PEM file. Fails if there are none.
-fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.map_err(|error| invalid_content(path, format!("is not a valid PEM file: {error}")))?;
+    let found = found.map_err(|error| invalid_content_error(path, format!("is not a valid PEM file: {error}")))?;
     if found.is_empty() {
-        return Err(invalid_content(
+        return Err(invalid_content_error(
             path,
             missing_section_message(pem, "certificate", "openssl x509 -inform der"),
         ));
@@ -219,20 +219,20 @@ fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
     Ok(found)
 }
 
-fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
+fn parse_private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
     if is_encrypted(pem) {
-        return Err(invalid_content(
+        return Err(invalid_content_error(
             path,
             "contains a password-protected private key, which is not supported: decrypt it (`openssl pkey -in OLD \
              -out NEW`), and make it readable only by the user that runs the server",
         ));
     }
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
-        pem::Error::NoItemsFound => invalid_content(
+        pem::Error::NoItemsFound => invalid_content_error(
             path,
             missing_section_message(pem, "private key", "openssl pkey -inform der"),
         ),
-        error => invalid_content(path, format!("is not a valid PEM file: {error}")),
+        error => invalid_content_error(path, format!("is not a valid PEM file: {error}")),
     })
 }
 

@@ -50,15 +50,15 @@ pub struct PeerTls {
 pub struct Connector {
     required: bool,
     /// Presented to nodes that request a certificate, which only older versions require.
-    own: Option<Arc<Reloadable<CertificateKeyPair>>>,
+    certificate: Option<Arc<Reloadable<CertificateKeyPair>>>,
 }
 
 impl Connector {
-    /// Creates the connector for a node. `own` is the certificate of its gRPC port.
-    pub fn for_node(settings: &PeerTls, own: Option<Arc<Reloadable<CertificateKeyPair>>>) -> Connector {
+    /// Creates the connector for a node. `certificate` is the certificate of its gRPC port.
+    pub fn for_node(settings: &PeerTls, certificate: Option<Arc<Reloadable<CertificateKeyPair>>>) -> Connector {
         Connector {
             required: settings.required,
-            own,
+            certificate,
         }
     }
 
@@ -82,7 +82,7 @@ impl Connector {
     /// # Errors
     /// The remote node has no certificate, or rejects the certificate of this node.
     pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, ChannelBinding)> {
-        let config = config(self.own.as_ref().map(|own| own.get()))?;
+        let config = build_client_config(self.certificate.as_ref().map(|own| own.get()))?;
         let connector = TlsConnector::from(Arc::new(config));
         let name = ServerName::try_from(PEER_SERVER_NAME).map_err(io::Error::other)?;
         let stream = connector.connect(name, stream).await?;
@@ -102,7 +102,7 @@ pub fn binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> 
     binding.ok().filter(|_| is_new)
 }
 
-fn config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
+fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(VERSIONS)

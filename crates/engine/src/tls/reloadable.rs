@@ -124,9 +124,9 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         loop {
             let asked = tokio::select! {
                 _ = ticks.tick() => false,
-                () = next_hangup(&mut hangup) => true,
+                () = wait_for_sighup(&mut hangup) => true,
             };
-            let now = self.clone().read_stamps().await;
+            let now = self.clone().read_file_metadata().await;
             let has_changed = now != seen;
             if !has_changed && !asked && self.failure().is_none() {
                 continue;
@@ -142,19 +142,19 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
                     info!("reloaded {name}");
                     logged = None;
                 }
-                Err(why) => {
+                Err(reason) => {
                     let rounds = match &logged {
                         Some((before, rounds))
-                            if *before == why && !asked && *rounds < CHECKS_PER_REPEATED_LOG =>
+                            if *before == reason && !asked && *rounds < CHECKS_PER_REPEATED_LOG =>
                         {
                             rounds + 1
                         }
                         _ => {
-                            error!("failed to reload {name}; continuing with the previous one: {why}");
+                            error!("failed to reload {name}; continuing with the previous one: {reason}");
                             0
                         }
                     };
-                    logged = Some((why, rounds));
+                    logged = Some((reason, rounds));
                 }
             }
         }
@@ -165,7 +165,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         reloaded.unwrap_or_else(|_| Err("the reload panicked".to_owned()))
     }
 
-    async fn read_stamps(self: Arc<Reloadable<T>>) -> Vec<Option<FileStamp>> {
+    async fn read_file_metadata(self: Arc<Reloadable<T>>) -> Vec<Option<FileStamp>> {
         let stamps = move || self.files.iter().map(|file| FileStamp::from_path(file)).collect();
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
@@ -179,7 +179,7 @@ impl<T> fmt::Debug for Reloadable<T> {
     }
 }
 
-async fn next_hangup(hangup: &mut Option<HangupSignal>) {
+async fn wait_for_sighup(hangup: &mut Option<HangupSignal>) {
     match hangup {
         Some(hangup) => hangup.next().await,
         None => std::future::pending().await,

@@ -112,7 +112,7 @@ mod tests {
 
     use super::*;
 
-    fn contents() -> Vec<NamedFileContent> {
+    fn sample_contents() -> Vec<NamedFileContent> {
         vec![
             ("a b.crt".into(), b"one\n\ntwo\n".to_vec()),
             ("empty".into(), vec![]),
@@ -124,11 +124,11 @@ mod tests {
     fn saved_copy_is_owner_only_and_tied_to_source_paths() {
         let dir = tempfile::tempdir().expect("a folder");
         let copy = dir.path().join("copy");
-        store(&copy, &contents());
+        store(&copy, &sample_contents());
         let mode = std::fs::metadata(&copy).expect("a copy").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
-        let mut files: Vec<PathBuf> = contents().into_iter().map(|(file, _)| file).collect();
-        assert_eq!(load(&copy, &files), Some(contents()));
+        let mut files: Vec<PathBuf> = sample_contents().into_iter().map(|(file, _)| file).collect();
+        assert_eq!(load(&copy, &files), Some(sample_contents()));
         files.swap(0, 2);
         assert_eq!(load(&copy, &files), None);
         delete(&copy);
@@ -138,8 +138,8 @@ mod tests {
 
     #[test]
     fn corrupt_saved_copy_is_ignored() {
-        let whole = encode(&contents());
-        assert_eq!(decode(&whole), Some(contents()));
+        let whole = encode(&sample_contents());
+        assert_eq!(decode(&whole), Some(sample_contents()));
         for end in 0..whole.len() {
             assert_eq!(decode(&whole[..end]), None, "{end}");
         }

@@ -12,13 +12,13 @@ pub const FREE_AMPLIFICATION_FACTOR: usize = 3;
 /// Rate limit for the response bytes that exceed [`FREE_AMPLIFICATION_FACTOR`] times the query size.
 const RESPONSE_BYTES_RATE: Rate = Rate {
     per_second: 32_000,
-    at_once: 64_000,
+    burst: 64_000,
 };
 /// Rate limit for queries under overload. One address is often the resolver of an entire site, so only a rate that
 /// itself loads the node is limited. This rate takes a few percent of a CPU.
 const QUERY_RATE: Rate = Rate {
     per_second: 2_000,
-    at_once: 2_000,
+    burst: 2_000,
 };
 /// Number of token buckets per rate limit. Addresses are mapped to them by a keyed hash, so that spoofed
 /// addresses take no memory.
@@ -28,25 +28,25 @@ const BUDGET_BUCKET_COUNT: usize = 4_096;
 #[derive(Debug, Default)]
 pub struct AddressRateLimits {
     bytes: TokenBuckets,
-    questions: TokenBuckets,
+    queries: TokenBuckets,
 }
 
 impl AddressRateLimits {
     /// Returns whether an overloaded node answers this query, and charges it if so.
-    pub fn admit_query_under_overload(&mut self, now_ms: u64, asker: IpAddr) -> bool {
-        self.questions.take(QUERY_RATE, now_ms, asker, 1)
+    pub fn admit_query_under_overload(&mut self, now_ms: u64, requester: IpAddr) -> bool {
+        self.queries.take(QUERY_RATE, now_ms, requester, 1)
     }
 
     /// Returns whether a response may be sent, and charges it if so.
     pub(super) fn try_charge_response(
         &mut self,
         now_ms: u64,
-        asker: IpAddr,
+        requester: IpAddr,
         question_bytes: usize,
         answer_bytes: usize,
     ) -> bool {
         let excess = answer_bytes.saturating_sub(FREE_AMPLIFICATION_FACTOR * question_bytes);
-        excess == 0 || self.bytes.take(RESPONSE_BYTES_RATE, now_ms, asker, excess as u64)
+        excess == 0 || self.bytes.take(RESPONSE_BYTES_RATE, now_ms, requester, excess as u64)
     }
 }
 
@@ -54,7 +54,7 @@ impl AddressRateLimits {
 struct Rate {
     per_second: u64,
     /// Burst size: the capacity of a full bucket.
-    at_once: u64,
+    burst: u64,
 }
 
 /// A fixed number of token buckets, indexed by a hash of the client address.
@@ -75,19 +75,19 @@ impl Default for TokenBuckets {
 }
 
 impl TokenBuckets {
-    fn take(&mut self, rate: Rate, now_ms: u64, asker: IpAddr, tokens: u64) -> bool {
+    fn take(&mut self, rate: Rate, now_ms: u64, requester: IpAddr, tokens: u64) -> bool {
         // A single machine may receive traffic for an entire /64 network.
-        let asker = match asker.to_canonical() {
+        let requester = match requester.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
             address => address,
         };
-        let place = self.hashing.hash_one(asker) as usize % BUDGET_BUCKET_COUNT;
+        let place = self.hashing.hash_one(requester) as usize % BUDGET_BUCKET_COUNT;
         let Some(full_at) = self.full_at.get_mut(place) else {
             return false;
         };
         let now = now_ms * rate.per_second / 1_000;
         let after = (*full_at).max(now) + tokens;
-        let is_affordable = after - now <= rate.at_once;
+        let is_affordable = after - now <= rate.burst;
         if is_affordable {
             *full_at = after;
         }

@@ -107,17 +107,17 @@ impl<'a> Reply<'a> {
         self.header.counts.answers > 0
     }
 
-    pub(super) fn answer_address(&mut self, address: IpAddr, ttl_s: u32) {
+    pub(super) fn write_address_answer(&mut self, address: IpAddr, ttl_s: u32) {
         self.header.counts.answers += 1;
         self.write_name_pointer(HEADER_BYTES);
         self.write_address_record(address, ttl_s);
     }
 
     /// Writes an SRV record, and returns the offset of its target. Targets are never compressed (RFC 2782).
-    pub(super) fn answer_srv(&mut self, zone: &Zone, host: &Host, port: u16, weight: u16) -> usize {
+    pub(super) fn write_srv_answer(&mut self, zone: &Zone, host: &Host, port: u16, weight: u16) -> usize {
         self.header.counts.answers += 1;
         self.write_name_pointer(HEADER_BYTES);
-        self.write_record_fields(RecordType::SRV, zone.ttl_s, 6 + host_bytes(zone, host));
+        self.write_record_fields(RecordType::SRV, zone.ttl_s, 6 + host_name_size(zone, host));
         let priority = 1;
         for number in [priority, weight, port] {
             self.bytes.extend(number.to_be_bytes());
@@ -127,25 +127,25 @@ impl<'a> Reply<'a> {
         target_at
     }
 
-    pub(super) fn answer_ns(&mut self, zone: &Zone) {
+    pub(super) fn write_ns_answer(&mut self, zone: &Zone) {
         self.header.counts.answers += 1;
         self.write_name_pointer(HEADER_BYTES);
-        self.write_record_fields(RecordType::NS, zone.ttl_s, host_bytes(zone, &zone.server));
+        self.write_record_fields(RecordType::NS, zone.ttl_s, host_name_size(zone, &zone.server));
         let target_at = self.offset();
         self.write_host_name(zone, &zone.server);
         if let Host::Address(address) = zone.server {
-            self.add_address(Some(target_at), address, zone.ttl_s);
+            self.write_additional_address(Some(target_at), address, zone.ttl_s);
         }
     }
 
-    pub(super) fn answer_soa(&mut self) {
+    pub(super) fn write_soa_answer(&mut self) {
         self.header.counts.answers += 1;
         self.write_soa_record();
     }
 
     /// Writes the address of a target into the additional section. Its name is a pointer to `name_at`, or is written
     /// uncompressed.
-    pub(super) fn add_address(&mut self, name_at: Option<usize>, address: IpAddr, ttl_s: u32) {
+    pub(super) fn write_additional_address(&mut self, name_at: Option<usize>, address: IpAddr, ttl_s: u32) {
         self.header.counts.additionals += 1;
         if name_at.is_none() {
             self.write_address_labels(address);
@@ -155,7 +155,7 @@ impl<'a> Reply<'a> {
     }
 
     /// Writes a negative response: the name, or a record of this type, does not exist.
-    pub(super) fn write_negative(&mut self, code: ResponseCode) -> Outcome {
+    pub(super) fn write_negative_response(&mut self, code: ResponseCode) -> Outcome {
         self.header.metadata.response_code = code;
         self.header.counts.authorities += 1;
         self.write_soa_record();
@@ -268,15 +268,15 @@ impl<'a> Reply<'a> {
 }
 
 /// Uncompressed size of a host name.
-pub(super) fn host_bytes(zone: &Zone, host: &Host) -> usize {
+pub(super) fn host_name_size(zone: &Zone, host: &Host) -> usize {
     match host {
-        Host::Address(address) => address_labels_bytes(*address) + zone.name.len(),
+        Host::Address(address) => address_labels_size(*address) + zone.name.len(),
         Host::Name(name) => name.len() + 2,
     }
 }
 
 /// Size of the two labels that precede the zone in a name that encodes an IP address.
-pub(super) fn address_labels_bytes(address: IpAddr) -> usize {
+pub(super) fn address_labels_size(address: IpAddr) -> usize {
     let digits = |number: u8| number.checked_ilog10().unwrap_or(0) as usize + 1;
     let label = match address {
         IpAddr::V4(address) => address.octets().into_iter().map(digits).sum::<usize>() + 3,

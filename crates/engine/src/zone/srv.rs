@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use rand::seq::SliceRandom as _;
 
 use super::Zone;
-use super::reply::{POINTER_OFFSET_LIMIT, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
+use super::reply::{POINTER_OFFSET_LIMIT, RECORD_BYTES, Reply, address_labels_size, host_name_size};
 use domain::naming::{Host, SrvTarget, ring_indexes_for_client};
 
 /// Buffers that are reused for each response. They are bounded by the message size.
@@ -23,7 +23,7 @@ pub(super) struct SrvSelectionBuffers {
 #[derive(Debug)]
 struct SelectedRecord {
     /// Index of the record in the list of SRV targets.
-    place: usize,
+    target_index: usize,
     /// The address that this record adds to the additional section.
     address: Option<IpAddr>,
     /// Offset of the record's target once it is written, if it is certain to be reachable by a compression
@@ -37,24 +37,24 @@ impl SrvSelectionBuffers {
         &mut self,
         zone: &Zone,
         targets: &[SrvTarget],
-        asker: IpAddr,
+        requester: IpAddr,
         reply: &mut Reply<'_>,
     ) -> bool {
-        let near = self.select_records(zone, targets, asker, reply);
+        let near = self.select_records(zone, targets, requester, reply);
         // The records that compression pointers can reach stay in front. Otherwise the size of the message
         // would depend on the order.
         let (front, back) = self.chosen.split_at_mut(near);
         front.shuffle(&mut rand::rng());
         back.shuffle(&mut rand::rng());
         for (number, chosen) in self.chosen.iter_mut().enumerate() {
-            if let Some(SrvTarget { host, port, weight }) = targets.get(chosen.place) {
-                let target_at = reply.answer_srv(zone, host, *port, *weight);
+            if let Some(SrvTarget { host, port, weight }) = targets.get(chosen.target_index) {
+                let target_at = reply.write_srv_answer(zone, host, *port, *weight);
                 chosen.target_at = (number < near).then_some(target_at);
             }
         }
         for chosen in &self.chosen {
             if let Some(address) = chosen.address {
-                reply.add_address(chosen.target_at, address, zone.ttl_s);
+                reply.write_additional_address(chosen.target_at, address, zone.ttl_s);
             }
         }
         self.chosen.len() == targets.len()
@@ -66,15 +66,15 @@ impl SrvSelectionBuffers {
         &mut self,
         zone: &Zone,
         targets: &[SrvTarget],
-        asker: IpAddr,
+        requester: IpAddr,
         reply: &Reply<'_>,
     ) -> usize {
         self.chosen.clear();
         self.addresses.clear();
         let (mut room_bytes, mut end, mut near) = (reply.remaining_bytes(), reply.offset(), 0);
-        for place in ring_indexes_for_client(asker, targets) {
-            let Some(target) = targets.get(place) else { break };
-            let record_bytes = RECORD_BYTES + 6 + host_bytes(zone, &target.host);
+        for target_index in ring_indexes_for_client(requester, targets) {
+            let Some(target) = targets.get(target_index) else { break };
+            let record_bytes = RECORD_BYTES + 6 + host_name_size(zone, &target.host);
             end += record_bytes;
             let is_near = end <= POINTER_OFFSET_LIMIT;
             let address = match target.host {
@@ -82,7 +82,7 @@ impl SrvSelectionBuffers {
                 Host::Name(_) => None,
             };
             let address_bytes = address.map_or(0, |address| {
-                let name_bytes = if is_near { 0 } else { address_labels_bytes(address) };
+                let name_bytes = if is_near { 0 } else { address_labels_size(address) };
                 name_bytes + RECORD_BYTES + if address.is_ipv4() { 4 } else { 16 }
             });
             let Some(left) = room_bytes.checked_sub(record_bytes + address_bytes) else {
@@ -91,7 +91,7 @@ impl SrvSelectionBuffers {
             room_bytes = left;
             near += usize::from(is_near);
             self.chosen.push(SelectedRecord {
-                place,
+                target_index,
                 address,
                 target_at: None,
             });

@@ -39,7 +39,7 @@ impl TestZone {
         let service = ServiceKey::from_client(&NamespaceId::default(), "", "s");
         for (host, port) in hosts {
             let place = Endpoint::new(&host, port, "");
-            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
         TestZone {
@@ -57,7 +57,7 @@ impl TestZone {
         )
     }
 
-    fn send(&mut self, message: &[u8], asker: IpAddr, is_udp: bool) -> Option<Message> {
+    fn send(&mut self, message: &[u8], requester: IpAddr, is_udp: bool) -> Option<Message> {
         let (budgets, now_ms) = (&mut self.budgets, self.now_ms);
         let transport = if is_udp {
             Transport::Udp { budgets, now_ms }
@@ -67,9 +67,9 @@ impl TestZone {
         let look_up = |name: &str| Lookup::Found(self.registry.dns_entry(name));
         let outcome = self
             .zone
-            .answer(message, asker, transport, &mut self.scratch, look_up);
-        assert_eq!(outcome == Outcome::Malformed, self.scratch.answer().is_empty());
-        (outcome != Outcome::Malformed).then(|| Message::from_vec(self.scratch.answer()).unwrap())
+            .answer(message, requester, transport, &mut self.scratch, look_up);
+        assert_eq!(outcome == Outcome::Malformed, self.scratch.last_response().is_empty());
+        (outcome != Outcome::Malformed).then(|| Message::from_vec(self.scratch.last_response()).unwrap())
     }
 
     fn query(&mut self, question: &Message, is_udp: bool) -> Message {
@@ -238,7 +238,7 @@ fn large_responses_are_rate_limited_per_address() {
         57,
         "64,000 bytes, and 1,112 of each answer count"
     );
-    assert_eq!(site.scratch.answer().len(), large.to_vec().unwrap().len());
+    assert_eq!(site.scratch.last_response().len(), large.to_vec().unwrap().len());
     assert_eq!(site.query(&large, false).answers.len(), 100);
     assert!(
         !site
@@ -258,10 +258,10 @@ fn large_responses_are_rate_limited_per_address() {
 #[test]
 fn overload_limits_address_to_2000_queries_per_second() {
     let mut budgets = AddressRateLimits::default();
-    let mut admitted = |now_ms, asker: &str| {
-        let asker = asker.parse().unwrap();
+    let mut admitted = |now_ms, requester: &str| {
+        let requester = requester.parse().unwrap();
         (0..10_000)
-            .filter(|_| budgets.admit_query_under_overload(now_ms, asker))
+            .filter(|_| budgets.admit_query_under_overload(now_ms, requester))
             .count()
     };
     assert_eq!(
@@ -327,7 +327,7 @@ fn every_response_fits_and_echoes_question() {
             let answer = site.query(&asked, is_udp);
             let bytes_max = if is_udp { offered.unwrap_or(512) } else { u16::MAX };
             assert!(
-                site.scratch.answer().len() <= usize::from(bytes_max),
+                site.scratch.last_response().len() <= usize::from(bytes_max),
                 "seed {seed}"
             );
             assert_eq!(

@@ -32,12 +32,12 @@ pub(super) struct Cache {
     /// Random key of this process. Without it, the hashes are useless for guessing passwords.
     secret: [u8; 32],
     /// Valid credentials, by name and password.
-    right: HashMap<CacheKey, ValidCredentials>,
+    valid: HashMap<CacheKey, ValidCredentials>,
     /// Hash of the account ID and the latest valid password, by account ID. An older password is no longer accepted,
     /// regardless of the name it was used with.
     newest: HashMap<Box<str>, CacheKey>,
     /// Rejection times of invalid credentials, by name and password.
-    wrong: HashMap<CacheKey, Instant>,
+    invalid: HashMap<CacheKey, Instant>,
 }
 
 struct ValidCredentials {
@@ -49,20 +49,20 @@ struct ValidCredentials {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum CachedResult {
     /// The credentials are valid for the account with this ID.
-    Right(Box<str>),
+    Valid(Box<str>),
     /// The credentials were valid, but more than [`FRESH_TTL`] ago.
-    Old(Box<str>),
+    Stale(Box<str>),
     /// The credentials are invalid.
-    Wrong,
+    Invalid,
 }
 
 impl Default for Cache {
     fn default() -> Cache {
         Cache {
             secret: rand::random(),
-            right: HashMap::new(),
+            valid: HashMap::new(),
             newest: HashMap::new(),
-            wrong: HashMap::new(),
+            invalid: HashMap::new(),
         }
     }
 }
@@ -76,30 +76,30 @@ impl std::fmt::Debug for Cache {
 impl Cache {
     pub(super) fn get(&self, user: &str, password: &str, now: Instant) -> Option<CachedResult> {
         let key = self.cache_key(user, password);
-        if let Some(at) = self.wrong.get(&key)
+        if let Some(at) = self.invalid.get(&key)
             && now.duration_since(*at) < FRESH_TTL
         {
-            return Some(CachedResult::Wrong);
+            return Some(CachedResult::Invalid);
         }
-        let right = self.right.get(&key)?;
+        let right = self.valid.get(&key)?;
         if self.newest.get(&right.id) != Some(&self.cache_key(&right.id, password)) {
             return None;
         }
         match now.duration_since(right.at) {
-            age if age < FRESH_TTL => Some(CachedResult::Right(right.id.clone())),
-            age if age < STALE_TTL => Some(CachedResult::Old(right.id.clone())),
+            age if age < FRESH_TTL => Some(CachedResult::Valid(right.id.clone())),
+            age if age < STALE_TTL => Some(CachedResult::Stale(right.id.clone())),
             _ => None,
         }
     }
 
     pub(super) fn insert_valid(&mut self, user: &str, password: &str, id: &str, now: Instant) {
         let key = self.cache_key(user, password);
-        self.wrong.remove(&key);
-        if self.right.len() >= CACHE_ENTRIES_MAX {
-            self.right
+        self.invalid.remove(&key);
+        if self.valid.len() >= CACHE_ENTRIES_MAX {
+            self.valid
                 .retain(|_, right| now.duration_since(right.at) < STALE_TTL);
-            evict_oldest(&mut self.right, |right| right.at);
-            let known: std::collections::HashSet<_> = self.right.values().map(|right| &right.id).collect();
+            evict_oldest(&mut self.valid, |right| right.at);
+            let known: std::collections::HashSet<_> = self.valid.values().map(|right| &right.id).collect();
             self.newest.retain(|id, _| known.contains(id));
         }
         let newest = self.cache_key(id, password);
@@ -108,22 +108,22 @@ impl Cache {
             id: id.into(),
             at: now,
         };
-        self.right.insert(key, right);
+        self.valid.insert(key, right);
     }
 
     pub(super) fn insert_invalid(&mut self, user: &str, password: &str, now: Instant) {
         let key = self.cache_key(user, password);
-        self.right.remove(&key);
-        if self.wrong.len() >= CACHE_ENTRIES_MAX {
-            self.wrong.retain(|_, at| now.duration_since(*at) < FRESH_TTL);
-            evict_oldest(&mut self.wrong, |at| *at);
+        self.valid.remove(&key);
+        if self.invalid.len() >= CACHE_ENTRIES_MAX {
+            self.invalid.retain(|_, at| now.duration_since(*at) < FRESH_TTL);
+            evict_oldest(&mut self.invalid, |at| *at);
         }
-        self.wrong.insert(key, now);
+        self.invalid.insert(key, now);
     }
 
     pub(super) fn evict_credentials(&mut self, user: &str, password: &str) {
         let key = self.cache_key(user, password);
-        self.right.remove(&key);
+        self.valid.remove(&key);
     }
 
     /// Computes the keyed hash of a name or ID, and a password.
@@ -136,16 +136,16 @@ impl Cache {
 }
 
 /// Evicts the oldest entry if the map is full.
-fn evict_oldest<V>(answers: &mut HashMap<CacheKey, V>, at: impl Fn(&V) -> Instant) {
-    if answers.len() < CACHE_ENTRIES_MAX {
+fn evict_oldest<V>(responses: &mut HashMap<CacheKey, V>, at: impl Fn(&V) -> Instant) {
+    if responses.len() < CACHE_ENTRIES_MAX {
         return;
     }
-    let oldest = answers
+    let oldest = responses
         .iter()
-        .min_by_key(|(_, answer)| at(answer))
+        .min_by_key(|(_, response)| at(response))
         .map(|(key, _)| *key);
     if let Some(key) = oldest {
-        answers.remove(&key);
+        responses.remove(&key);
     }
 }
 
@@ -163,15 +163,15 @@ mod tests {
         let second = Duration::from_secs(1);
         assert_eq!(
             known(&cache, "one", FRESH_TTL - second),
-            Some(CachedResult::Right("7".into()))
+            Some(CachedResult::Valid("7".into()))
         );
         assert_eq!(
             known(&cache, "two", FRESH_TTL - second),
-            Some(CachedResult::Wrong)
+            Some(CachedResult::Invalid)
         );
         assert_eq!(
             known(&cache, "one", FRESH_TTL),
-            Some(CachedResult::Old("7".into()))
+            Some(CachedResult::Stale("7".into()))
         );
         assert_eq!(known(&cache, "two", FRESH_TTL), None);
         assert_eq!(known(&cache, "one", STALE_TTL), None);
@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(cache.get("ANN", "old", now), None);
         assert_eq!(
             cache.get("ann", "new", now),
-            Some(CachedResult::Right("7".into()))
+            Some(CachedResult::Valid("7".into()))
         );
         cache.insert_invalid("ann", "new", now);
         assert_eq!(
@@ -212,10 +212,10 @@ mod tests {
                 now + Duration::from_millis(number as u64),
             );
         }
-        assert_eq!(cache.wrong.len(), CACHE_ENTRIES_MAX);
+        assert_eq!(cache.invalid.len(), CACHE_ENTRIES_MAX);
         assert_eq!(
             cache.get("ann", "one", now),
-            Some(CachedResult::Right("7".into()))
+            Some(CachedResult::Valid("7".into()))
         );
     }
 }

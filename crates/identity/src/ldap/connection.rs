@@ -25,7 +25,7 @@ pub(super) const NO_ATTRIBUTES: &str = "1.1";
 pub(super) const ENTRY_NOT_FOUND_CODES: [u32; 4] = [10, 32, 34, 50];
 
 /// Result of an LDAP operation. The error describes why the server did not respond.
-pub(super) type Outcome<T> = Result<T, String>;
+pub(super) type LdapCallResult<T> = Result<T, String>;
 
 /// An open connection.
 pub(super) struct Connection {
@@ -37,7 +37,7 @@ pub(super) struct Connection {
 pub(super) struct Entry(pub(super) SearchEntry);
 
 impl Connection {
-    pub(super) async fn open(url: &LdapUrl, starttls: bool, tls: Option<&Tls>) -> Outcome<Connection> {
+    pub(super) async fn open(url: &LdapUrl, starttls: bool, tls: Option<&Tls>) -> LdapCallResult<Connection> {
         let host = url.host.trim_matches(['[', ']']);
         let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
         match (tls, host.parse::<Ipv6Addr>()) {
@@ -72,7 +72,7 @@ impl Connection {
     }
 
     /// True if there is an entry with this name, and it matches the filter.
-    pub(super) async fn entry_matches_filter(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
+    pub(super) async fn entry_matches_filter(&mut self, dn: &str, filter: &str) -> LdapCallResult<bool> {
         let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
@@ -84,7 +84,7 @@ impl Connection {
 
     /// True if the server reports that there is no such entry. It may report the same for an entry that is not
     /// readable.
-    pub(super) async fn is_entry_missing(&mut self, dn: &str) -> Outcome<bool> {
+    pub(super) async fn is_entry_missing(&mut self, dn: &str) -> LdapCallResult<bool> {
         let search = self
             .ldap
             .search(dn, Scope::Base, "(objectClass=*)", vec![NO_ATTRIBUTES]);

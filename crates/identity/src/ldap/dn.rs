@@ -12,8 +12,8 @@ type AttributeValuePair = (String, String);
 impl Dn {
     /// Parses a distinguished name. `None` if it is invalid.
     pub(super) fn parse(text: &str) -> Option<Dn> {
-        let parts = split(text, ',').into_iter().map(|part| {
-            let pairs = split(part, '+').into_iter().map(parse_attribute_value);
+        let parts = split_unescaped(text, ',').into_iter().map(|part| {
+            let pairs = split_unescaped(part, '+').into_iter().map(parse_attribute_value);
             let mut pairs: Vec<AttributeValuePair> = pairs.collect::<Option<_>>()?;
             pairs.sort_unstable();
             Some(pairs)
@@ -41,14 +41,14 @@ pub(super) fn domain_components(text: &str) -> Option<String> {
             .get(..3)
             .is_some_and(|start| start.eq_ignore_ascii_case("dc="))
     };
-    let parts = split(text, ',');
+    let parts = split_unescaped(text, ',');
     let count = parts.iter().rev().take_while(|part| is_domain(part)).count();
     let domain = parts.get(parts.len() - count..)?;
     (count > 0).then(|| domain.join(","))
 }
 
 /// Splits a string at each unescaped occurrence of a character.
-fn split(text: &str, at: char) -> Vec<&str> {
+fn split_unescaped(text: &str, at: char) -> Vec<&str> {
     let (mut parts, mut begin, mut is_escaped) = (Vec::new(), 0, false);
     for (place, sign) in text.char_indices() {
         if is_escaped {

@@ -13,7 +13,7 @@ use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
 
 use super::connection::{
-    Connection, ENTRY_NOT_FOUND_CODES, Entry, NO_ATTRIBUTES, OBJECT_GUID, Outcome, describe_error,
+    Connection, ENTRY_NOT_FOUND_CODES, Entry, NO_ATTRIBUTES, OBJECT_GUID, LdapCallResult, describe_error,
     describe_result,
 };
 use super::dn::{Dn, domain_components};
@@ -39,9 +39,9 @@ const MATCHING_RULE_IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
 /// The groups configured in the settings.
 #[derive(Debug)]
-pub(super) struct Groups {
+pub(super) struct ConfiguredGroups {
     /// The groups, keyed by their configured name.
-    named: HashMap<Box<str>, Group>,
+    by_name: HashMap<Box<str>, Group>,
     base: Option<String>,
     filter: Option<String>,
     is_base_checked: AtomicBool,
@@ -56,8 +56,8 @@ struct Group {
     is_outside: bool,
 }
 
-impl Groups {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<Groups, SetUpError> {
+impl ConfiguredGroups {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<ConfiguredGroups, SetUpError> {
         let parsed =
             |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a valid DN")));
         let base = settings.group_base.as_deref();
@@ -75,8 +75,8 @@ impl Groups {
             }
             Ok((name.into(), Group { dn, text, is_outside }))
         });
-        Ok(Groups {
-            named: named.collect::<Result<_, SetUpError>>()?,
+        Ok(ConfiguredGroups {
+            by_name: named.collect::<Result<_, SetUpError>>()?,
             base: settings.group_base.clone(),
             filter: settings.group_filter.clone(),
             is_base_checked: AtomicBool::new(false),
@@ -88,8 +88,8 @@ impl Groups {
         &self,
         connection: &mut Connection,
         entry: &Entry,
-    ) -> Outcome<HashSet<&str>> {
-        if self.named.is_empty() {
+    ) -> LdapCallResult<HashSet<&str>> {
+        if self.by_name.is_empty() {
             return Ok(HashSet::new());
         }
         let is_active_directory = entry.id_from_attribute(OBJECT_GUID).is_some();
@@ -108,10 +108,10 @@ impl Groups {
                 self.walk_nested_groups(connection, entry, Some(search)).await?
             }
         };
-        let found = self.named.iter().filter(|(_, group)| known.contains(&group.dn));
+        let found = self.by_name.iter().filter(|(_, group)| known.contains(&group.dn));
         let found: HashSet<&str> = found.map(|(name, _)| &**name).collect();
         if found.is_empty() {
-            self.check_base(connection).await?;
+            self.warn_if_base_missing(connection).await?;
         }
         Ok(found)
     }
@@ -121,10 +121,10 @@ impl Groups {
         &self,
         connection: &mut Connection,
         entry: &Entry,
-    ) -> Outcome<HashSet<Dn>> {
+    ) -> LdapCallResult<HashSet<Dn>> {
         let mut known = HashSet::new();
         insert_new_groups(&mut known, entry.string_values(MEMBER_OF));
-        let open = self.named.values().filter(|group| !known.contains(&group.dn));
+        let open = self.by_name.values().filter(|group| !known.contains(&group.dn));
         let open: Vec<&Group> = open.collect();
         let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_PER_FILTER).collect();
         while let Some(set) = sets.pop() {
@@ -154,7 +154,7 @@ impl Groups {
         connection: &mut Connection,
         entry: &Entry,
         search: Option<(&str, &str)>,
-    ) -> Outcome<HashSet<Dn>> {
+    ) -> LdapCallResult<HashSet<Dn>> {
         let (mut known, mut next) = (HashSet::new(), vec![entry.0.dn.clone()]);
         for level in 0..=GROUP_NESTING_DEPTH_MAX {
             let found = match search {
@@ -163,7 +163,7 @@ impl Groups {
                         .await?
                 }
                 None if level == 0 => entry.string_values(MEMBER_OF),
-                None => parents(connection, &next).await?,
+                None => read_parent_groups(connection, &next).await?,
             };
             next = insert_new_groups(&mut known, found);
             if next.is_empty() || known.len() >= GROUPS_MAX {
@@ -187,14 +187,14 @@ impl Groups {
         base: &str,
         filter: &str,
         members: &[String],
-    ) -> Outcome<Vec<String>> {
+    ) -> LdapCallResult<Vec<String>> {
         let mut groups = Vec::new();
         for members in members.chunks(GROUPS_PER_FILTER) {
             let each = members
                 .iter()
                 .map(|member| filter.replace("%s", &ldap_escape(&**member)));
             let any = format!("(|{})", each.collect::<String>());
-            for group in self.named.values() {
+            for group in self.by_name.values() {
                 if group.is_outside && connection.entry_matches_filter(&group.text, &any).await? {
                     groups.push(group.text.clone());
                 }
@@ -205,7 +205,7 @@ impl Groups {
     }
 
     /// Warns once if the group search base does not exist. Nothing else would explain why no user has a role.
-    async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
+    async fn warn_if_base_missing(&self, connection: &mut Connection) -> LdapCallResult<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
             && connection.is_entry_missing(base).await?
@@ -235,7 +235,7 @@ fn exposes_member_of(entry: &Entry) -> bool {
 }
 
 /// The DNs of all matching entries, however many there are.
-async fn search_entry_names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
+async fn search_entry_names(connection: &mut Connection, base: &str, filter: &str) -> LdapCallResult<Vec<String>> {
     let attributes = vec![NO_ATTRIBUTES];
     let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> = vec![
         Box::new(EntriesOnly::new()),
@@ -268,7 +268,7 @@ async fn search_entry_names(connection: &mut Connection, base: &str, filter: &st
 }
 
 /// The parent groups of these groups, read from their `memberOf` attribute.
-async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<String>> {
+async fn read_parent_groups(connection: &mut Connection, groups: &[String]) -> LdapCallResult<Vec<String>> {
     let mut parents = Vec::new();
     for group in groups {
         let search = connection

@@ -16,10 +16,10 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
-    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, NO_ATTRIBUTES, OBJECT_GUID, Outcome,
+    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, NO_ATTRIBUTES, OBJECT_GUID, LdapCallResult,
     describe_error, describe_result,
 };
-use super::groups::{Groups, MEMBER_OF};
+use super::groups::{ConfiguredGroups, MEMBER_OF};
 use crate::SetUpError;
 use client::http::{Tls, TlsFiles, first_success};
 use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
@@ -47,11 +47,11 @@ const DISABLED_ACCOUNT_MESSAGES: [&str; 3] = ["data 533", "data 701", "Account i
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum LdapQueryResult {
     /// The credentials are valid for this account.
-    Proven(ExternalLogin),
+    Authenticated(ExternalLogin),
     /// The credentials are invalid.
     Refused,
     /// The account that had this name is deleted or disabled.
-    Gone,
+    AccountRemoved,
 }
 
 /// Reason why a query has no result.
@@ -60,9 +60,9 @@ pub(super) enum LdapQueryError {
     /// Too many queries are in progress.
     Busy,
     /// The directory is unresponsive, or its response is invalid.
-    Silent(String),
+    Unavailable(String),
     /// The query failed for this user's entry, and may succeed for others.
-    ForThisUser(String),
+    UserSpecific(String),
 }
 
 /// Client for the LDAP directory.
@@ -70,10 +70,10 @@ pub(super) enum LdapQueryError {
 pub(super) struct LdapClient {
     settings: settings::Ldap,
     tls: Option<Tls>,
-    groups: Groups,
+    groups: ConfiguredGroups,
     permits: Arc<Semaphore>,
     /// The server that responded last, which is tried first.
-    first: AtomicUsize,
+    preferred_server: AtomicUsize,
 }
 
 /// A login to be verified by the servers.
@@ -90,7 +90,7 @@ impl LdapClient {
     pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetUpError> {
         let uses_tls = settings.starttls || settings.urls.iter().any(|url| url.is_tls);
         let files = TlsFiles {
-            authorities: settings.authorities.clone(),
+            ca_file: settings.authorities.clone(),
             ..TlsFiles::default()
         };
         let tls = uses_tls.then(|| Tls::new(&files)).transpose();
@@ -108,10 +108,10 @@ impl LdapClient {
         }
         Ok(LdapClient {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
-            groups: Groups::new(settings)?,
+            groups: ConfiguredGroups::new(settings)?,
             settings: settings.clone(),
             permits: Arc::new(Semaphore::new(QUERIES_MAX)),
-            first: AtomicUsize::new(0),
+            preferred_server: AtomicUsize::new(0),
         })
     }
 
@@ -139,42 +139,42 @@ impl LdapClient {
             let _permit = permit;
             here.query_servers(&asked, deadline).await
         }));
-        let answer = query
+        let response = query
             .await
             .unwrap_or_else(|_| Err("malformed response".to_owned()));
-        answer.map_err(|why| match question.has_reached_entry.load(Ordering::Relaxed) {
-            true => LdapQueryError::ForThisUser(why),
-            false => LdapQueryError::Silent(why),
+        response.map_err(|reason| match question.has_reached_entry.load(Ordering::Relaxed) {
+            true => LdapQueryError::UserSpecific(reason),
+            false => LdapQueryError::Unavailable(reason),
         })
     }
 
     /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
     /// parallel.
-    async fn query_servers(&self, question: &LoginQuery, deadline: Instant) -> Outcome<LdapQueryResult> {
+    async fn query_servers(&self, question: &LoginQuery, deadline: Instant) -> LdapCallResult<LdapQueryResult> {
         let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
-        servers.rotate_left(self.first.load(Ordering::Relaxed));
+        servers.rotate_left(self.preferred_server.load(Ordering::Relaxed));
         let shares = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
         let share = deadline.saturating_duration_since(clock::now()) / shares;
         let mut attempts = Vec::new();
         for (at, url) in servers {
             attempts.push(async move {
-                let answer = timeout_at(deadline, self.query_server(url, question)).await;
-                let answer = answer.unwrap_or_else(|_| Err("request timed out".to_owned()));
-                answer
-                    .map(|answer| (at, answer))
-                    .map_err(|why| format!("{url}: {why}"))
+                let response = timeout_at(deadline, self.query_server(url, question)).await;
+                let response = response.unwrap_or_else(|_| Err("request timed out".to_owned()));
+                response
+                    .map(|response| (at, response))
+                    .map_err(|reason| format!("{url}: {reason}"))
             });
         }
-        let (at, answer) = first_success(attempts, share).await.map_err(|mut failures| {
+        let (at, response) = first_success(attempts, share).await.map_err(|mut failures| {
             // Each distinct message is logged, so the order of the failures must not depend on timing.
             failures.sort_unstable();
             failures.join("; ")
         })?;
-        self.first.store(at, Ordering::Relaxed);
-        Ok(answer)
+        self.preferred_server.store(at, Ordering::Relaxed);
+        Ok(response)
     }
 
-    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> Outcome<LdapQueryResult> {
+    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> LdapCallResult<LdapQueryResult> {
         let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
         match &self.settings.login {
             LdapLogin::Search { filter, .. } => self.search_and_bind(&mut connection, filter, question).await,
@@ -190,13 +190,13 @@ impl LdapClient {
         connection: &mut Connection,
         filter: &str,
         question: &LoginQuery,
-    ) -> Outcome<LdapQueryResult> {
+    ) -> LdapCallResult<LdapQueryResult> {
         self.bind_service_account(connection).await?;
         let (named, attributes) = (
             filter.replace("%s", &ldap_escape(&*question.user)),
             name_attributes(filter),
         );
-        let found = find(
+        let found = find_user_entry(
             connection,
             &self.settings.user_base,
             Scope::Subtree,
@@ -209,11 +209,11 @@ impl LdapClient {
                 .await;
         };
         question.has_reached_entry.store(true, Ordering::Relaxed);
-        if let Some(refusal) = bind(connection, &entry.0.dn, question).await? {
+        if let Some(rejection) = bind(connection, &entry.0.dn, question).await? {
             // The name may belong to another account by now.
             let is_known = entry.id() == question.id;
             return Ok(if is_known {
-                refusal
+                rejection
             } else {
                 LdapQueryResult::Refused
             });
@@ -229,10 +229,10 @@ impl LdapClient {
         patterns: &[String],
         filter: Option<&str>,
         question: &LoginQuery,
-    ) -> Outcome<LdapQueryResult> {
+    ) -> LdapCallResult<LdapQueryResult> {
         let filter = filter.unwrap_or("(objectClass=*)");
         let filter = filter.replace("%s", &ldap_escape(&*question.user));
-        let mut refused = LdapQueryResult::Refused;
+        let mut rejected = LdapQueryResult::Refused;
         for pattern in patterns {
             let (dn, attributes) = (
                 pattern.replace("%s", &dn_escape(&*question.user)),
@@ -241,14 +241,14 @@ impl LdapClient {
             match bind(connection, &dn, question).await? {
                 Some(LdapQueryResult::Refused) => continue,
                 Some(gone) => {
-                    refused = gone;
+                    rejected = gone;
                     continue;
                 }
                 None => {}
             }
             // Only the entry that was bound counts. A subtree search could find another entry with the same
             // name.
-            if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
+            if let Some(entry) = find_user_entry(connection, &dn, Scope::Base, &filter, &attributes).await? {
                 let groups = self.groups.groups_for_entry(connection, &entry).await?;
                 return Ok(self.build_login(&entry, &attributes, &groups));
             }
@@ -257,7 +257,7 @@ impl LdapClient {
                  permission to read it"
             );
         }
-        Ok(refused)
+        Ok(rejected)
     }
 
     /// The result for a name without an entry. Its account may only have been renamed, so it is looked up by ID.
@@ -266,7 +266,7 @@ impl LdapClient {
         connection: &mut Connection,
         filter: &str,
         id: Option<&str>,
-    ) -> Outcome<LdapQueryResult> {
+    ) -> LdapCallResult<LdapQueryResult> {
         let Some(id) = id else {
             return Ok(LdapQueryResult::Refused);
         };
@@ -289,13 +289,13 @@ impl LdapClient {
         );
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         Ok(match result.rc == 0 && entries.is_empty() {
-            true => LdapQueryResult::Gone,
+            true => LdapQueryResult::AccountRemoved,
             false => LdapQueryResult::Refused,
         })
     }
 
     /// Binds with the service account. Without one, the connection stays bound as the user.
-    async fn bind_service_account(&self, connection: &mut Connection) -> Outcome<()> {
+    async fn bind_service_account(&self, connection: &mut Connection) -> LdapCallResult<()> {
         let LdapLogin::Search { dn, password, .. } = &self.settings.login else {
             return Ok(());
         };
@@ -341,31 +341,31 @@ impl LdapClient {
             .settings
             .roles
             .roles_for_member(|group| groups.contains(group));
-        LdapQueryResult::Proven(ExternalLogin {
+        LdapQueryResult::Authenticated(ExternalLogin {
             user: user.to_lowercase().into(),
-            company: ExternalUser {
+            external: ExternalUser {
                 account: Account {
                     source: LDAP.into(),
                     id: id.into(),
                     name: truncate_name(&shown).into(),
                 },
                 roles: roles.into_iter().map(Arc::from).collect(),
-                lacks_groups: false,
+                groups_missing: false,
                 login_ms: clock::wall_ms(),
-                has_left: false,
+                is_deactivated: false,
             },
         })
     }
 }
 
 /// Finds the single matching entry, with the attributes that may contain its name.
-async fn find(
+async fn find_user_entry(
     connection: &mut Connection,
     base: &str,
     scope: Scope,
     filter: &str,
     names: &[&str],
-) -> Outcome<Option<Entry>> {
+) -> LdapCallResult<Option<Entry>> {
     let attributes = [names, &["cn", "displayName", ENTRY_UUID, OBJECT_GUID, MEMBER_OF]].concat();
     let ldap = &mut connection.ldap;
     // A limit of two entries is enough to detect an ambiguous match.
@@ -416,7 +416,7 @@ async fn bind(
     connection: &mut Connection,
     dn: &str,
     question: &LoginQuery,
-) -> Outcome<Option<LdapQueryResult>> {
+) -> LdapCallResult<Option<LdapQueryResult>> {
     let bound = connection
         .ldap
         .simple_bind(dn, &question.password)
@@ -432,7 +432,7 @@ async fn bind(
             .iter()
             .any(|text| bound.text.contains(text)) =>
         {
-            Ok(Some(LdapQueryResult::Gone))
+            Ok(Some(LdapQueryResult::AccountRemoved))
         }
         _ => Ok(Some(LdapQueryResult::Refused)),
     }

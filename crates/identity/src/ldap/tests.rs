@@ -30,7 +30,7 @@ fn test_authenticator(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapA
     LdapAuthenticator::new(&settings.access.company.ldap.expect("a directory")).expect("a usable one")
 }
 
-fn person(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
+fn user_entry(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
     let mut entry = MockEntry::new(
         &format!("uid={id},ou=people,{BASE_DN}"),
         &format!("password of {id}"),
@@ -38,18 +38,18 @@ fn person(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
     );
     let groups = groups
         .iter()
-        .map(|group| ("memberOf".to_owned(), group_name(group)));
+        .map(|group| ("memberOf".to_owned(), group_dn(group)));
     entry.attributes.extend(groups);
     entry
 }
 
-fn group_name(name: &str) -> String {
+fn group_dn(name: &str) -> String {
     format!("cn={name},ou=groups,{BASE_DN}")
 }
 
-fn group(name: &str, attribute: &str, others: &[&str]) -> MockEntry {
+fn group_entry(name: &str, attribute: &str, others: &[&str]) -> MockEntry {
     let others: Vec<_> = others.iter().map(|other| (attribute, *other)).collect();
-    MockEntry::new(&group_name(name), "", &others)
+    MockEntry::new(&group_dn(name), "", &others)
 }
 
 /// Returns the outcome, and the login if the directory has just verified it.
@@ -68,15 +68,15 @@ async fn try_login(
 }
 
 fn roles(login: &ExternalLogin) -> Vec<&str> {
-    login.company.roles.iter().map(AsRef::as_ref).collect()
+    login.external.roles.iter().map(AsRef::as_ref).collect()
 }
 
 #[tokio::test]
 async fn login_returns_account_and_mapped_roles() {
-    let inner = group_name("inner");
+    let inner = group_dn("inner");
     let entries = [
-        person("Ann", "1", &["inner", "Shop\\, DEV"]),
-        group("inner", "memberOf", &[&group_name("OPS")]),
+        user_entry("Ann", "1", &["inner", "Shop\\, DEV"]),
+        group_entry("inner", "memberOf", &[&group_dn("OPS")]),
         // This entry is a group that another user could create.
         MockEntry::new(&format!("cn=ops,ou=mine,{BASE_DN}"), "", &[]),
     ];
@@ -84,8 +84,8 @@ async fn login_returns_account_and_mapped_roles() {
     let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, "ANN", "password of 1").await;
     let login = login.expect("a login");
-    assert_eq!(verdict, LdapOutcome::Proven("1".into()));
-    assert_eq!((&*login.user, &*login.company.account.name), ("ann", "Ann Lee"));
+    assert_eq!(verdict, LdapOutcome::Authenticated("1".into()));
+    assert_eq!((&*login.user, &*login.external.account.name), ("ann", "Ann Lee"));
     assert_eq!(roles(&login), ["ROLE_ADMIN", "shop"], "through {inner}");
 
     let mine = format!("cn=ops,ou=mine,{BASE_DN}");
@@ -93,15 +93,15 @@ async fn login_returns_account_and_mapped_roles() {
     directory.modify_entries(|entries| entries[1].attributes.push(("memberOf".to_owned(), mine)));
     let logins = self::test_authenticator(&directory, &[]);
     let (_, login) = try_login(&logins, "ann", "password of 1").await;
-    assert!(login.expect("a login").company.roles.is_empty());
+    assert!(login.expect("a login").external.roles.is_empty());
 }
 
 #[tokio::test]
 async fn groups_are_found_by_member_search() {
     let entries = [
-        person("ann", "1", &[]),
-        group("inner", "member", &[&format!("uid=1,ou=people,{BASE_DN}")]),
-        group("ops", "member", &[&group_name("inner")]),
+        user_entry("ann", "1", &[]),
+        group_entry("inner", "member", &[&format!("uid=1,ou=people,{BASE_DN}")]),
+        group_entry("ops", "member", &[&group_dn("inner")]),
     ];
     let directory = MockDirectory::start_with_entries(&entries).await;
     let by_filter = test_authenticator(&directory, &[("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
@@ -119,14 +119,14 @@ async fn groups_are_found_by_member_search() {
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
     assert_eq!(
         verdict,
-        LdapOutcome::Proven("30313233343536373839616263646566".into())
+        LdapOutcome::Authenticated("30313233343536373839616263646566".into())
     );
 }
 
 /// The directory accepts a bind without a password for any name.
 #[tokio::test]
 async fn empty_password_is_rejected() {
-    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &["ops"])]).await;
+    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &["ops"])]).await;
     for more in [
         &[][..],
         &[("RNACOS_LDAP_USER_DN", "uid=%s,ou=people,dc=example,dc=com")],
@@ -146,10 +146,10 @@ async fn empty_password_is_rejected() {
 async fn filter_and_dn_metacharacters_are_escaped() {
     let odd = "a*(b)\\,+李";
     let directory =
-        MockDirectory::start_with_entries(&[person(odd, "1", &["ops"]), person("bob", "2", &[])]).await;
+        MockDirectory::start_with_entries(&[user_entry(odd, "1", &["ops"]), user_entry("bob", "2", &[])]).await;
     let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, odd, "password of 1").await;
-    assert_eq!(verdict, LdapOutcome::Proven("1".into()));
+    assert_eq!(verdict, LdapOutcome::Authenticated("1".into()));
     assert_eq!(&*login.expect("a login").user, odd);
     for sly in [
         "*",
@@ -172,7 +172,7 @@ async fn filter_and_dn_metacharacters_are_escaped() {
 #[tokio::test]
 async fn name_must_match_exactly_one_entry() {
     let directory =
-        MockDirectory::start_with_entries(&[person("ann", "1", &[]), person("Ann", "2", &["ops"])]).await;
+        MockDirectory::start_with_entries(&[user_entry("ann", "1", &[]), user_entry("Ann", "2", &["ops"])]).await;
     let found = test_authenticator(&directory, &[]);
     for id in ["1", "2"] {
         let password = format!("password of {id}");
@@ -200,17 +200,17 @@ async fn name_must_match_exactly_one_entry() {
     .await;
     assert_eq!(
         (verdict, roles(&login.expect("a login"))),
-        (LdapOutcome::Proven("2".into()), vec!["ROLE_ADMIN"])
+        (LdapOutcome::Authenticated("2".into()), vec!["ROLE_ADMIN"])
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn identical_logins_query_once() {
-    let directory = MockDirectory::start_with_entries(&[person("shop", "1", &[])]).await;
+    let directory = MockDirectory::start_with_entries(&[user_entry("shop", "1", &[])]).await;
     let logins = Arc::new(test_authenticator(&directory, &[]));
     // The first login without a role also looks up the group search base.
     for (password, expected, queries) in [
-        ("password of 1", LdapOutcome::Proven("1".into()), (3, 2)),
+        ("password of 1", LdapOutcome::Authenticated("1".into()), (3, 2)),
         ("an old one", LdapOutcome::Refused, (5, 3)),
     ] {
         let mut fleet = tokio::task::JoinSet::new();
@@ -227,7 +227,7 @@ async fn identical_logins_query_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_queries_are_limited() {
     let people: Vec<_> = (0..100)
-        .map(|id| person(&format!("u{id}"), &id.to_string(), &[]))
+        .map(|id| user_entry(&format!("u{id}"), &id.to_string(), &[]))
         .collect();
     let directory = MockDirectory::start_with_entries(&people).await;
     let logins = Arc::new(test_authenticator(&directory, &[]));
@@ -236,7 +236,7 @@ async fn concurrent_queries_are_limited() {
         let logins = Arc::clone(&logins);
         all.spawn(async move {
             let (user, password) = (format!("u{id}"), format!("password of {id}"));
-            try_login(&logins, &user, &password).await.0 == LdapOutcome::Proven(id.to_string().into())
+            try_login(&logins, &user, &password).await.0 == LdapOutcome::Authenticated(id.to_string().into())
         });
     }
     assert!(all.join_all().await.into_iter().all(|is_right| is_right));
@@ -250,82 +250,82 @@ async fn concurrent_queries_are_limited() {
 
 #[tokio::test]
 async fn cached_users_log_in_during_outage() {
-    let entries = [person("ann", "1", &["ops"]), person("bob", "2", &[])];
+    let entries = [user_entry("ann", "1", &["ops"]), user_entry("bob", "2", &[])];
     let directory = MockDirectory::start_with_entries(&entries).await;
     let logins = test_authenticator(&directory, &[]);
     assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
     let address = directory.stop().await;
     assert_eq!(
         try_login(&logins, "bob", "password of 2").await,
-        (LdapOutcome::Silent, None)
+        (LdapOutcome::Unavailable, None)
     );
-    assert!(logins.failure().is_some_and(|why| !why.contains("password")));
+    assert!(logins.unavailability_reason().is_some_and(|why| !why.contains("password")));
     tokio::time::pause();
     tokio::time::advance(Duration::from_hours(11)).await;
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
-        (LdapOutcome::Proven("1".into()), None)
+        (LdapOutcome::Authenticated("1".into()), None)
     );
     assert_eq!(
         try_login(&logins, "ann", "another one").await,
-        (LdapOutcome::Silent, None)
+        (LdapOutcome::Unavailable, None)
     );
     tokio::time::advance(Duration::from_hours(1)).await;
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
-        (LdapOutcome::Silent, None)
+        (LdapOutcome::Unavailable, None)
     );
     tokio::time::advance(BACKOFF).await;
     tokio::time::resume();
     let _directory = MockDirectory::start_at_address(address, &entries).await;
     assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());
-    assert_eq!(logins.failure(), None);
+    assert_eq!(logins.unavailability_reason(), None);
 }
 
 /// Time advances whenever all tasks are waiting for the directory.
 #[tokio::test(start_paused = true)]
 async fn hanging_directory_times_out() {
-    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     directory.set_unresponsive(true);
     let logins = test_authenticator(&directory, &[]);
     let begin = clock::now();
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
-        (LdapOutcome::Silent, None)
+        (LdapOutcome::Unavailable, None)
     );
     assert!(clock::now() - begin <= LOGIN_TIMEOUT + Duration::from_millis(10));
     // Subsequent logins do not wait for the directory.
     let begin = clock::now();
     assert_eq!(
         try_login(&logins, "bob", "password of 2").await,
-        (LdapOutcome::Silent, None)
+        (LdapOutcome::Unavailable, None)
     );
     assert_eq!(clock::now(), begin);
 }
 
 #[tokio::test]
 async fn login_is_not_cached_if_storing_fails() {
-    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(&directory, &[]);
-    let refused = logins
+    let rejected = logins
         .check_credentials("ann", "password of 1", None, async |_| Err("no majority"))
         .await;
-    assert_eq!(refused, Err("no majority"));
+    assert_eq!(rejected, Err("no majority"));
     assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
 }
 
 #[tokio::test]
 async fn service_account_error_omits_password() {
-    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(&directory, &[("RNACOS_LDAP_BIND_PASSWORD", "hunter2-hunter2")]);
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
-        (LdapOutcome::Silent, None)
+        (LdapOutcome::Unavailable, None)
     );
-    let why = logins.failure().expect("a reason");
+    let reason = logins.unavailability_reason().expect("a reason");
     assert!(
-        why.contains("RNACOS_LDAP_BIND_DN") && !why.contains("hunter2"),
-        "{why}"
+        reason.contains("RNACOS_LDAP_BIND_DN") && !reason.contains("hunter2"),
+        "{reason}"
     );
 }
 
@@ -349,7 +349,7 @@ async fn r_nacos_settings_find_entries_by_uid_or_cn() {
             assert_eq!(try_login(&logins, user, "wrong").await.0, LdapOutcome::Refused);
             assert_eq!(
                 try_login(&logins, user, "right").await.0,
-                LdapOutcome::Proven(user.into())
+                LdapOutcome::Authenticated(user.into())
             );
         }
     }
@@ -358,7 +358,7 @@ async fn r_nacos_settings_find_entries_by_uid_or_cn() {
 #[tokio::test]
 async fn failing_entry_does_not_block_other_logins() {
     let [mut ann, batch, mut no_id, mut broken] =
-        ["ann", "batch", "no-id", "broken"].map(|name| person(name, name, &[]));
+        ["ann", "batch", "no-id", "broken"].map(|name| user_entry(name, name, &[]));
     ann.attributes
         .push(("mail".to_owned(), "ann@example.com".to_owned()));
     no_id.attributes.retain(|(name, _)| name != "entryUUID");
@@ -369,10 +369,10 @@ async fn failing_entry_does_not_block_other_logins() {
         try_login(&logins, "no-id", "password of no-id").await.0,
         LdapOutcome::Refused
     );
-    assert_eq!(try_login(&logins, "broken", "any").await.0, LdapOutcome::Silent);
+    assert_eq!(try_login(&logins, "broken", "any").await.0, LdapOutcome::Unavailable);
     let asked = directory.request_counts();
-    assert_eq!(try_login(&logins, "Broken", "any").await.0, LdapOutcome::Silent);
-    assert_eq!((directory.request_counts(), logins.failure()), (asked, None));
+    assert_eq!(try_login(&logins, "Broken", "any").await.0, LdapOutcome::Unavailable);
+    assert_eq!((directory.request_counts(), logins.unavailability_reason()), (asked, None));
     for (typed, name) in [("batch", "batch"), ("ann", "ann@example.com")] {
         let (_, login) = try_login(&logins, typed, &format!("password of {typed}")).await;
         assert_eq!(&*login.expect("a login").user, name);
@@ -381,7 +381,7 @@ async fn failing_entry_does_not_block_other_logins() {
 
 #[tokio::test]
 async fn hanging_server_is_skipped_and_not_tried_first() {
-    let people = [person("ann", "1", &[]), person("bob", "2", &[])];
+    let people = [user_entry("ann", "1", &[]), user_entry("bob", "2", &[])];
     let (hung, well) = (
         MockDirectory::start_with_entries(&people).await,
         MockDirectory::start_with_entries(&people).await,
@@ -401,11 +401,11 @@ async fn configured_groups_are_found_outside_base() {
         format!("cn=it,ou=other,{BASE_DN}"),
     );
     let directory = MockDirectory::start_with_entries(&[
-        person("ann", "1", &["inner"]),
-        group("inner", "member", &[&ann]),
-        group("team7", "member", &[&group_name("inner")]),
-        group("team8", "member", &[]),
-        MockEntry::new(&outside, "", &[("member", &group_name("team7"))]),
+        user_entry("ann", "1", &["inner"]),
+        group_entry("inner", "member", &[&ann]),
+        group_entry("team7", "member", &[&group_dn("inner")]),
+        group_entry("team8", "member", &[]),
+        MockEntry::new(&outside, "", &[("member", &group_dn("team7"))]),
     ])
     .await;
     let teams: String = (0..120)
@@ -434,15 +434,15 @@ async fn configured_groups_are_found_outside_base() {
 
 #[tokio::test]
 async fn missing_base_is_not_reported_as_wrong_password() {
-    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(
         &directory,
         &[("RNACOS_LDAP_USER_BASE_DN", "ou=users,dc=example,dc=com")],
     );
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await.0,
-        LdapOutcome::Silent
+        LdapOutcome::Unavailable
     );
-    let why = logins.failure().expect("a reason");
-    assert!(why.contains("RNACOS_LDAP_USER_BASE_DN is ou=users"), "{why}");
+    let reason = logins.unavailability_reason().expect("a reason");
+    assert!(reason.contains("RNACOS_LDAP_USER_BASE_DN is ou=users"), "{reason}");
 }

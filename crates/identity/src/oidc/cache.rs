@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::provider::Outcome;
+use super::provider::ProviderResult;
 use engine::clock;
 
 /// Time after which the value is fetched again.
@@ -20,36 +20,36 @@ const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct CachedDocument<T> {
-    state: Mutex<State<T>>,
+    state: Mutex<CacheState<T>>,
     /// Held by the task that queries the provider.
-    turn: tokio::sync::Mutex<()>,
+    fetch_lock: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug)]
-struct State<T> {
+struct CacheState<T> {
     newest: Option<Arc<T>>,
     /// When the value was fetched.
-    given: Option<Instant>,
+    fetched_at: Option<Instant>,
     /// When the provider was last queried.
-    asked: Option<Instant>,
+    requested_at: Option<Instant>,
     /// When a response was last missing a required item.
-    lacked: Option<Instant>,
+    last_miss_at: Option<Instant>,
     /// Why the last request failed.
     failure: Option<String>,
 }
 
 impl<T> Default for CachedDocument<T> {
     fn default() -> CachedDocument<T> {
-        let state = State {
+        let state = CacheState {
             newest: None,
-            given: None,
-            asked: None,
-            lacked: None,
+            fetched_at: None,
+            requested_at: None,
+            last_miss_at: None,
             failure: None,
         };
         CachedDocument {
             state: Mutex::new(state),
-            turn: tokio::sync::Mutex::default(),
+            fetch_lock: tokio::sync::Mutex::default(),
         }
     }
 }
@@ -63,78 +63,78 @@ impl<T> CachedDocument<T> {
     pub(super) async fn get(
         &self,
         suffices: impl Fn(&T) -> bool,
-        ask: impl AsyncFnOnce() -> Outcome<T>,
-    ) -> Outcome<Arc<T>> {
-        if let Some(settled) = self.state().cached_outcome(&suffices) {
+        ask: impl AsyncFnOnce() -> ProviderResult<T>,
+    ) -> ProviderResult<Arc<T>> {
+        if let Some(settled) = self.lock_state().cached_outcome(&suffices) {
             return settled;
         }
-        let _turn = match self.turn.try_lock() {
+        let _turn = match self.fetch_lock.try_lock() {
             Ok(turn) => turn,
             Err(_) => {
                 // Only callers without a usable value wait for the response.
-                let usable = self.state().newest.clone().filter(|value| suffices(value));
+                let usable = self.lock_state().newest.clone().filter(|value| suffices(value));
                 if let Some(value) = usable {
                     return Ok(value);
                 }
-                self.turn.lock().await
+                self.fetch_lock.lock().await
             }
         };
         // The previous lock holder may have fetched the value.
-        if let Some(settled) = self.state().cached_outcome(&suffices) {
+        if let Some(settled) = self.lock_state().cached_outcome(&suffices) {
             return settled;
         }
         self.fetch(&suffices, ask).await;
-        self.state().outcome(&suffices)
+        self.lock_state().outcome(&suffices)
     }
 
     /// Fetches the current value. Fails if the provider does not respond, even if a value is cached.
     ///
     /// # Cancel safety
     /// Same as [`CachedDocument::get`].
-    pub(super) async fn get_fresh(&self, ask: impl AsyncFnOnce() -> Outcome<T>) -> Outcome<Arc<T>> {
+    pub(super) async fn get_fresh(&self, ask: impl AsyncFnOnce() -> ProviderResult<T>) -> ProviderResult<Arc<T>> {
         let started = clock::now();
-        let _turn = self.turn.lock().await;
+        let _turn = self.fetch_lock.lock().await;
         // The previous lock holder may have fetched the value in the meantime.
-        if !self.state().has_outcome_since(started) {
+        if !self.lock_state().has_outcome_since(started) {
             self.fetch(&|_: &T| true, ask).await;
         }
-        self.state().outcome(|_| false)
+        self.lock_state().outcome(|_| false)
     }
 
     /// Queries the provider and caches the response. The caller must hold the lock.
-    async fn fetch(&self, suffices: &impl Fn(&T) -> bool, ask: impl AsyncFnOnce() -> Outcome<T>) {
-        let answer = ask().await;
-        let mut state = self.state();
+    async fn fetch(&self, suffices: &impl Fn(&T) -> bool, ask: impl AsyncFnOnce() -> ProviderResult<T>) {
+        let response = ask().await;
+        let mut state = self.lock_state();
         let now = clock::now();
-        state.asked = Some(now);
-        match answer {
+        state.requested_at = Some(now);
+        match response {
             Ok(value) => {
-                state.given = Some(now);
+                state.fetched_at = Some(now);
                 if !suffices(&value) {
-                    state.lacked = Some(now);
+                    state.last_miss_at = Some(now);
                 }
                 state.newest = Some(Arc::new(value));
                 state.failure = None;
             }
-            Err(why) => state.failure = Some(why),
+            Err(reason) => state.failure = Some(reason),
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State<T>> {
+    fn lock_state(&self) -> MutexGuard<'_, CacheState<T>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<T> State<T> {
+impl<T> CacheState<T> {
     /// The result that is available without a request; `None` if the provider must be queried.
-    fn cached_outcome(&self, suffices: impl Fn(&T) -> bool) -> Option<Outcome<Arc<T>>> {
+    fn cached_outcome(&self, suffices: impl Fn(&T) -> bool) -> Option<ProviderResult<Arc<T>>> {
         let does_suffice = self.newest.as_deref().is_some_and(&suffices);
         let is_within = |since: Option<Instant>, time| since.is_some_and(|since| clock::now() < since + time);
-        let counts = (does_suffice && is_within(self.given, CACHE_TTL))
+        let counts = (does_suffice && is_within(self.fetched_at, CACHE_TTL))
             || if self.failure.is_some() {
-                is_within(self.asked, RETRY_BACKOFF)
+                is_within(self.requested_at, RETRY_BACKOFF)
             } else {
-                !does_suffice && is_within(self.lacked, REFETCH_INTERVAL_MIN)
+                !does_suffice && is_within(self.last_miss_at, REFETCH_INTERVAL_MIN)
             };
         counts.then(|| self.outcome(suffices))
     }
@@ -146,14 +146,14 @@ impl<T> State<T> {
         } else {
             Duration::ZERO
         };
-        self.asked.is_some_and(|asked| asked + rests > started)
+        self.requested_at.is_some_and(|asked| asked + rests > started)
     }
 
-    fn outcome(&self, suffices: impl Fn(&T) -> bool) -> Outcome<Arc<T>> {
+    fn outcome(&self, suffices: impl Fn(&T) -> bool) -> ProviderResult<Arc<T>> {
         match (&self.newest, &self.failure) {
             (Some(value), None) => Ok(Arc::clone(value)),
             (Some(value), Some(_)) if suffices(value) => Ok(Arc::clone(value)),
-            (_, Some(why)) => Err(why.clone()),
+            (_, Some(reason)) => Err(reason.clone()),
             (None, None) => Err("the identity provider has not been queried yet".to_owned()),
         }
     }

@@ -22,7 +22,7 @@ const PAGE_BYTES_MAX: usize = 1_000;
 pub type FlowKey = [u8; 32];
 
 /// Derives the cluster-wide flow key from the token secret. The derived key cannot sign tokens.
-pub fn flow_key(secret: &str) -> FlowKey {
+pub fn derive_flow_key(secret: &str) -> FlowKey {
     let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
     mac.chain_update("key of logins at the identity provider")
         .finalize()
@@ -32,18 +32,18 @@ pub fn flow_key(secret: &str) -> FlowKey {
 
 /// A login in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Flow {
+pub(super) struct LoginFlow {
     /// The cookie value: the random number and start time, followed by the return page, both in base64.
     cookie: String,
     page: String,
 }
 
-impl Flow {
+impl LoginFlow {
     /// Starts a login, after which the browser returns to this page of the console.
-    pub(super) fn begin(page: &str, now_s: u64) -> Flow {
+    pub(super) fn begin(page: &str, now_s: u64) -> LoginFlow {
         let page = if is_console_path(page) { page } else { "/" };
         let number = [&rand::random::<[u8; 16]>()[..], &now_s.to_be_bytes()].concat();
-        Flow {
+        LoginFlow {
             cookie: format!(
                 "{}.{}",
                 URL_SAFE_NO_PAD.encode(number),
@@ -54,7 +54,7 @@ impl Flow {
     }
 
     /// Parses the cookie of a returning browser. `None` if it was modified or has expired.
-    pub(super) fn resume(cookie: &str, now_s: u64) -> Option<Flow> {
+    pub(super) fn resume(cookie: &str, now_s: u64) -> Option<LoginFlow> {
         let (number, page) = cookie.split_once('.')?;
         let number = URL_SAFE_NO_PAD.decode(number).ok()?;
         let time = number.get(16..)?.try_into().ok()?;
@@ -62,7 +62,7 @@ impl Flow {
         let began_s = u64::from_be_bytes(time);
         let is_current = began_s <= now_s + CLOCK_SKEW_S
             && now_s < began_s.saturating_add(LOGIN_COOKIE_TTL_S + CLOCK_SKEW_S);
-        (is_current && is_console_path(&page)).then(|| Flow {
+        (is_current && is_console_path(&page)).then(|| LoginFlow {
             cookie: cookie.to_owned(),
             page,
         })
@@ -74,7 +74,7 @@ impl Flow {
     }
 
     /// The console page to return to: the URL fragment after the `#`.
-    pub(super) fn page(&self) -> &str {
+    pub(super) fn return_page(&self) -> &str {
         &self.page
     }
 
@@ -89,13 +89,13 @@ impl Flow {
     }
 
     /// The PKCE code verifier (RFC 7636), without which the authorization code cannot be redeemed.
-    pub(super) fn verifier(&self, key: &FlowKey) -> String {
+    pub(super) fn pkce_verifier(&self, key: &FlowKey) -> String {
         self.derive_value(key, "verifier")
     }
 
     /// The PKCE code challenge, which is sent to the provider in place of the verifier.
-    pub(super) fn challenge(&self, key: &FlowKey) -> String {
-        URL_SAFE_NO_PAD.encode(Sha256::digest(self.verifier(key)))
+    pub(super) fn pkce_challenge(&self, key: &FlowKey) -> String {
+        URL_SAFE_NO_PAD.encode(Sha256::digest(self.pkce_verifier(key)))
     }
 
     fn derive_value(&self, key: &FlowKey, what: &str) -> String {
@@ -123,39 +123,39 @@ mod tests {
 
     #[test]
     fn another_node_can_complete_login() {
-        let flow = Flow::begin("/configs?name=a%20b", NOW_S);
-        let back = Flow::resume(flow.cookie(), NOW_S + 300).unwrap();
+        let flow = LoginFlow::begin("/configs?name=a%20b", NOW_S);
+        let back = LoginFlow::resume(flow.cookie(), NOW_S + 300).unwrap();
         assert_eq!(
             (back.state(&KEY), back.nonce(&KEY)),
             (flow.state(&KEY), flow.nonce(&KEY))
         );
-        assert_eq!(back.page(), "/configs?name=a%20b");
-        assert_eq!(flow.verifier(&KEY).len(), 43);
+        assert_eq!(back.return_page(), "/configs?name=a%20b");
+        assert_eq!(flow.pkce_verifier(&KEY).len(), 43);
         let all = [
             flow.state(&KEY),
             flow.nonce(&KEY),
-            flow.verifier(&KEY),
-            flow.challenge(&KEY),
+            flow.pkce_verifier(&KEY),
+            flow.pkce_challenge(&KEY),
         ];
         let different: std::collections::HashSet<_> = all.iter().collect();
         assert_eq!(different.len(), 4);
         assert_ne!(flow.state(&[8; 32]), flow.state(&KEY));
         assert_ne!(
-            Flow::begin("/", NOW_S).state(&KEY),
-            Flow::begin("/", NOW_S).state(&KEY)
+            LoginFlow::begin("/", NOW_S).state(&KEY),
+            LoginFlow::begin("/", NOW_S).state(&KEY)
         );
     }
 
     #[test]
     fn flow_tolerates_clock_skew_and_expires() {
-        let cookie = Flow::begin("/", NOW_S).cookie().to_owned();
+        let cookie = LoginFlow::begin("/", NOW_S).cookie().to_owned();
         for (now_s, counts) in [
             (NOW_S - 30, true),
             (NOW_S + LOGIN_COOKIE_TTL_S + 30, true),
             (NOW_S - 61, false),
             (NOW_S + LOGIN_COOKIE_TTL_S + CLOCK_SKEW_S, false),
         ] {
-            assert_eq!(Flow::resume(&cookie, now_s).is_some(), counts, "{now_s}");
+            assert_eq!(LoginFlow::resume(&cookie, now_s).is_some(), counts, "{now_s}");
         }
     }
 
@@ -170,22 +170,22 @@ mod tests {
             "/a#b",
             "/<b>",
         ] {
-            let page = Flow::begin(foreign, NOW_S).page().to_owned();
+            let page = LoginFlow::begin(foreign, NOW_S).return_page().to_owned();
             // Two slashes in a URL fragment do not cause a redirect.
             assert!(page == "/" || page == "//evil.example", "{foreign}: {page}");
         }
-        assert_eq!(Flow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).page(), "/");
+        assert_eq!(LoginFlow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).return_page(), "/");
     }
 
     #[test]
     fn tampered_cookie_is_rejected() {
-        let flow = Flow::begin("/a", NOW_S);
+        let flow = LoginFlow::begin("/a", NOW_S);
         let (number, _) = flow.cookie().split_once('.').unwrap();
         let other_page = format!("{number}.{}", URL_SAFE_NO_PAD.encode("/b"));
-        let changed = Flow::resume(&other_page, NOW_S).unwrap();
+        let changed = LoginFlow::resume(&other_page, NOW_S).unwrap();
         assert_ne!(changed.state(&KEY), flow.state(&KEY));
         for broken in ["", ".", "a.b", number, "AAAA.Lw"] {
-            assert_eq!(Flow::resume(broken, NOW_S), None, "{broken}");
+            assert_eq!(LoginFlow::resume(broken, NOW_S), None, "{broken}");
         }
     }
 }

@@ -22,38 +22,38 @@ const MODULUS_BYTES_MIN: usize = 256;
 
 /// A signature verification algorithm, and the type of key that it needs.
 #[derive(Clone, Copy)]
-enum Scheme {
+enum SignatureScheme {
     Rsa(&'static RsaParameters),
     /// ECDSA, with the name of the curve.
     Ecdsa(&'static str, &'static EcdsaVerificationAlgorithm),
     Ed25519,
 }
 
-impl Scheme {
-    fn of(algorithm: &str) -> Option<Scheme> {
+impl SignatureScheme {
+    fn from_algorithm(algorithm: &str) -> Option<SignatureScheme> {
         Some(match algorithm {
-            "RS256" => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            "PS384" => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            "PS512" => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            "ES256" => Scheme::Ecdsa("P-256", &signature::ECDSA_P256_SHA256_FIXED),
-            "ES384" => Scheme::Ecdsa("P-384", &signature::ECDSA_P384_SHA384_FIXED),
-            "EdDSA" | "Ed25519" => Scheme::Ed25519,
+            "RS256" => SignatureScheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => SignatureScheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => SignatureScheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => SignatureScheme::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => SignatureScheme::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => SignatureScheme::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => SignatureScheme::Ecdsa("P-256", &signature::ECDSA_P256_SHA256_FIXED),
+            "ES384" => SignatureScheme::Ecdsa("P-384", &signature::ECDSA_P384_SHA384_FIXED),
+            "EdDSA" | "Ed25519" => SignatureScheme::Ed25519,
             _ => return None,
         })
     }
 }
 
 /// True if signatures with this algorithm can be verified.
-pub(super) fn is_supported(algorithm: &str) -> bool {
-    Scheme::of(algorithm).is_some()
+pub(super) fn is_supported_algorithm(algorithm: &str) -> bool {
+    SignatureScheme::from_algorithm(algorithm).is_some()
 }
 
 /// The keys of a provider.
 #[derive(Debug, Default)]
-pub(super) struct Keys(Vec<SigningKey>);
+pub(super) struct SigningKeys(Vec<SigningKey>);
 
 struct SigningKey {
     id: Option<String>,
@@ -64,7 +64,7 @@ enum PublicKey {
     /// An RSA key, which the provider may have restricted to one algorithm.
     Rsa {
         components: RsaPublicKeyComponents<Vec<u8>>,
-        only: Option<String>,
+        algorithm: Option<String>,
     },
     Ecdsa {
         curve: String,
@@ -101,16 +101,16 @@ impl fmt::Debug for SigningKey {
     }
 }
 
-impl Keys {
+impl SigningKeys {
     /// Parses the signing keys of a key set, and skips other keys. `None` if the input is not a key set.
-    pub(super) fn parse(text: &[u8]) -> Option<Keys> {
+    pub(super) fn parse(text: &[u8]) -> Option<SigningKeys> {
         let set: KeySet = serde_json::from_slice(text).ok()?;
         let keys = set
             .keys
             .into_iter()
             .take(KEYS_MAX)
-            .filter_map(|key| SigningKey::of(serde_json::from_value(key).ok()?));
-        Some(Keys(keys.collect()))
+            .filter_map(|key| SigningKey::from_jwk(serde_json::from_value(key).ok()?));
+        Some(SigningKeys(keys.collect()))
     }
 
     /// True if there is a key with this ID. A token may omit the key ID.
@@ -132,19 +132,19 @@ impl Keys {
 }
 
 impl SigningKey {
-    fn of(published: Jwk) -> Option<SigningKey> {
+    fn from_jwk(published: Jwk) -> Option<SigningKey> {
         if published.purpose.is_some_and(|purpose| purpose != "sig") {
             return None;
         }
         let number = |text: Option<String>| URL_SAFE_NO_PAD.decode(text?.trim_end_matches('=')).ok();
         let public = match (&*published.kty, published.crv.as_deref()) {
-            ("RSA", _) if published.alg.as_deref().is_none_or(is_supported) => PublicKey::Rsa {
+            ("RSA", _) if published.alg.as_deref().is_none_or(is_supported_algorithm) => PublicKey::Rsa {
                 components: RsaPublicKeyComponents {
                     n: Some(strip_leading_zeros(number(published.n)?))
                         .filter(|n| n.len() >= MODULUS_BYTES_MIN)?,
                     e: strip_leading_zeros(number(published.e)?),
                 },
-                only: published.alg,
+                algorithm: published.alg,
             },
             ("EC", Some(curve @ ("P-256" | "P-384"))) => PublicKey::Ecdsa {
                 curve: curve.to_owned(),
@@ -163,18 +163,18 @@ impl SigningKey {
 impl PublicKey {
     fn verify_signature(&self, token: &Jwt<'_>) -> bool {
         let (algorithm, text) = (&token.header.alg, token.signed);
-        let result = match (self, Scheme::of(algorithm)) {
-            (PublicKey::Rsa { components, only }, Some(Scheme::Rsa(parameters)))
+        let result = match (self, SignatureScheme::from_algorithm(algorithm)) {
+            (PublicKey::Rsa { components, algorithm: only }, Some(SignatureScheme::Rsa(parameters)))
                 if only.as_ref().is_none_or(|only| only == algorithm) =>
             {
                 components.verify(parameters, text, &token.signature)
             }
-            (PublicKey::Ecdsa { curve, point }, Some(Scheme::Ecdsa(wanted, parameters)))
+            (PublicKey::Ecdsa { curve, point }, Some(SignatureScheme::Ecdsa(wanted, parameters)))
                 if curve == wanted =>
             {
                 UnparsedPublicKey::new(parameters, point).verify(text, &token.signature)
             }
-            (PublicKey::Ed25519(point), Some(Scheme::Ed25519)) => {
+            (PublicKey::Ed25519(point), Some(SignatureScheme::Ed25519)) => {
                 UnparsedPublicKey::new(&signature::ED25519, point).verify(text, &token.signature)
             }
             _ => return false,

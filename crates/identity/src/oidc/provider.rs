@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::cache::CachedDocument;
-use super::keys::Keys;
+use super::keys::SigningKeys;
 use super::transport::Transport;
 use client::http::{Tls, TlsFiles};
 use engine::settings::{self, Oidc, Proxy, StoredSecret};
@@ -42,15 +42,15 @@ pub(super) struct Provider {
     client_id: String,
     client_secret: StoredSecret,
     transport: Transport,
-    description: CachedDocument<ProviderMetadata>,
-    keys: CachedDocument<Keys>,
+    metadata: CachedDocument<ProviderMetadata>,
+    keys: CachedDocument<SigningKeys>,
 }
 
 /// Result of a request to the provider. The error describes why the provider did not respond.
-pub(super) type Outcome<T> = Result<T, String>;
+pub(super) type ProviderResult<T> = Result<T, String>;
 
 impl Provider {
-    pub(super) fn new(settings: &Oidc, proxy: Option<Proxy>) -> Outcome<Provider> {
+    pub(super) fn new(settings: &Oidc, proxy: Option<Proxy>) -> ProviderResult<Provider> {
         settings.client_secret.read().map_err(|error| error.to_string())?;
         let uses_tls = match &settings.provider {
             settings::Provider::Issuer(issuer) => issuer.starts_with("https"),
@@ -64,30 +64,30 @@ impl Provider {
             client_id: settings.client_id.clone(),
             client_secret: settings.client_secret.clone(),
             transport: Transport::new(tls.map_err(|error| error.to_string())?, proxy),
-            description: CachedDocument::default(),
+            metadata: CachedDocument::default(),
             keys: CachedDocument::default(),
         })
     }
 
     /// The provider's metadata. For plain OAuth 2, it is built from the settings.
-    pub(super) async fn cached_metadata(&self) -> Outcome<Arc<ProviderMetadata>> {
+    pub(super) async fn cached_metadata(&self) -> ProviderResult<Arc<ProviderMetadata>> {
         match &self.settings {
             settings::Provider::Issuer(issuer) => {
-                self.description.get(|_| true, || self.discover(issuer)).await
+                self.metadata.get(|_| true, || self.discover(issuer)).await
             }
             settings => Ok(Arc::new(ProviderMetadata::from_settings(settings))),
         }
     }
 
     /// Fetches fresh metadata before a user is redirected. Fails if the provider does not respond now.
-    pub(super) async fn fresh_metadata(&self) -> Outcome<Arc<ProviderMetadata>> {
+    pub(super) async fn fresh_metadata(&self) -> ProviderResult<Arc<ProviderMetadata>> {
         match &self.settings {
-            settings::Provider::Issuer(issuer) => self.description.get_fresh(|| self.discover(issuer)).await,
+            settings::Provider::Issuer(issuer) => self.metadata.get_fresh(|| self.discover(issuer)).await,
             settings => Ok(Arc::new(ProviderMetadata::from_settings(settings))),
         }
     }
 
-    async fn discover(&self, issuer: &str) -> Outcome<ProviderMetadata> {
+    async fn discover(&self, issuer: &str) -> ProviderResult<ProviderMetadata> {
         let url = format!(
             "{}/.well-known/openid-configuration",
             issuer.trim_end_matches('/')
@@ -107,7 +107,7 @@ impl Provider {
         } else {
             "http"
         };
-        if let Some(wrong) = description.addresses().find(|url| !url.starts_with(scheme)) {
+        if let Some(wrong) = description.endpoint_urls().find(|url| !url.starts_with(scheme)) {
             let wrong = sanitize_for_log(wrong);
             return Err(format!("provider endpoint {wrong} does not start with {scheme}"));
         }
@@ -115,25 +115,25 @@ impl Provider {
     }
 
     /// The provider's keys. They are fetched again if none has this ID.
-    pub(super) async fn keys_containing_id(&self, id: Option<&str>) -> Outcome<Arc<Keys>> {
+    pub(super) async fn keys_containing_id(&self, id: Option<&str>) -> ProviderResult<Arc<SigningKeys>> {
         self.keys
             .get(|keys| keys.contains_key_id(id), || self.fetch_keys())
             .await
     }
 
     /// Fetches the keys again for a token that no known key has signed, at most once a minute.
-    pub(super) async fn refresh_keys(&self) -> Outcome<Arc<Keys>> {
+    pub(super) async fn refresh_keys(&self) -> ProviderResult<Arc<SigningKeys>> {
         self.keys.get(|_| false, || self.fetch_keys()).await
     }
 
-    async fn fetch_keys(&self) -> Outcome<Keys> {
+    async fn fetch_keys(&self) -> ProviderResult<SigningKeys> {
         let description = self.cached_metadata().await?;
         let url = description
             .jwks_uri
             .as_deref()
             .ok_or("the discovery document has no jwks_uri")?;
         let text = self.get(url).await?;
-        Keys::parse(&text).ok_or_else(|| format!("{url} contains no signing keys"))
+        SigningKeys::parse(&text).ok_or_else(|| format!("{url} contains no signing keys"))
     }
 
     /// Exchanges an authorization code for tokens. `None` if the provider rejects the code.
@@ -142,7 +142,7 @@ impl Provider {
         code: &str,
         verifier: &str,
         redirect_url: &str,
-    ) -> Outcome<Option<Value>> {
+    ) -> ProviderResult<Option<Value>> {
         let description = self.cached_metadata().await?;
         let url = &description.token_endpoint;
         let secret = self.client_secret.clone();
@@ -173,26 +173,26 @@ impl Provider {
             .extend_pairs(form)
             .finish();
         let (status, text) = self.transport.send(url, request, body.into()).await?;
-        let answer: Value = serde_json::from_slice(&text).unwrap_or_default();
-        let error = answer["error"].as_str().unwrap_or("no reason given");
-        let why = match answer["error_description"].as_str() {
+        let response: Value = serde_json::from_slice(&text).unwrap_or_default();
+        let error = response["error"].as_str().unwrap_or("no reason given");
+        let reason = match response["error_description"].as_str() {
             Some(description) => format!("{error}: {description}"),
             None => error.to_owned(),
         };
-        let why = sanitize_for_log(&why.replace(secret.expose(), "***"));
+        let reason = sanitize_for_log(&reason.replace(secret.expose(), "***"));
         match status {
             // GitHub returns errors with status 200.
-            200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
+            200..=299 if response.is_object() && response["error"].is_null() => Ok(Some(response)),
             // Some providers also return 401 for an authorization code that was already redeemed.
             _ if INVALID_CLIENT_ERROR_CODES.contains(&error)
                 || (status == 401 && error != "invalid_grant") =>
             {
                 Err(format!(
-                    "{url} rejected this server's client ID or client secret ({why})"
+                    "{url} rejected this server's client ID or client secret ({reason})"
                 ))
             }
             200..=299 | 400..=499 => {
-                tracing::warn!("identity provider rejected the authorization code: {why}");
+                tracing::warn!("identity provider rejected the authorization code: {reason}");
                 Ok(None)
             }
             _ => Err(format!("{url} returned HTTP {status}")),
@@ -200,7 +200,7 @@ impl Provider {
     }
 
     /// Fetches the user info for the owner of a token. `None` if the provider does not return any.
-    pub(super) async fn user_info(&self, token: &str) -> Outcome<Option<Value>> {
+    pub(super) async fn user_info(&self, token: &str) -> ProviderResult<Option<Value>> {
         let description = self.cached_metadata().await?;
         let Some(url) = &description.userinfo_endpoint else {
             return Ok(None);
@@ -223,7 +223,7 @@ impl Provider {
         Ok(info.filter(Value::is_object))
     }
 
-    async fn get(&self, url: &str) -> Outcome<Bytes> {
+    async fn get(&self, url: &str) -> ProviderResult<Bytes> {
         match self
             .transport
             .send(url, Request::get(path_and_query(url)?), Bytes::new())
@@ -254,7 +254,7 @@ impl ProviderMetadata {
         }
     }
 
-    fn addresses(&self) -> impl Iterator<Item = &str> {
+    fn endpoint_urls(&self) -> impl Iterator<Item = &str> {
         let needed = [&self.authorization_endpoint, &self.token_endpoint];
         let more = [
             &self.userinfo_endpoint,
@@ -274,7 +274,7 @@ impl ProviderMetadata {
 }
 
 /// The path and query of a URL.
-fn path_and_query(url: &str) -> Outcome<String> {
+fn path_and_query(url: &str) -> ProviderResult<String> {
     let uri: Uri = url
         .parse()
         .map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;

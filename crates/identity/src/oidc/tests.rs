@@ -77,7 +77,7 @@ fn forge_signature(token: &str) -> String {
 }
 
 fn roles(arrival: &CompletedLogin) -> Vec<&str> {
-    arrival.login.company.roles.iter().map(AsRef::as_ref).collect()
+    arrival.login.external.roles.iter().map(AsRef::as_ref).collect()
 }
 
 #[tokio::test]
@@ -92,7 +92,7 @@ async fn any_node_completes_login_and_maps_groups() {
     ];
     let arrival = complete_login(&provider, &one, &other).await.unwrap();
     assert_eq!((&*arrival.login.user, &*arrival.page), ("ann", "/configs"));
-    let account = &arrival.login.company.account;
+    let account = &arrival.login.external.account;
     assert_eq!(
         (&*account.source, &*account.id, &*account.name),
         (provider.issuer(), "id-1", "AnnExample")
@@ -102,7 +102,7 @@ async fn any_node_completes_login_and_maps_groups() {
     provider.set_claims(json!({"preferred_username": "ann", "groups": ["client:shop-ci", "other"]}));
     let arrival = complete_login(&provider, &one, &other).await.unwrap();
     assert!(roles(&arrival).is_empty(), "a group does not pass for a program");
-    assert!(!arrival.login.company.lacks_groups);
+    assert!(!arrival.login.external.groups_missing);
 }
 
 #[tokio::test]
@@ -111,14 +111,14 @@ async fn groups_may_be_in_user_info_or_missing() {
     let path = [("RNACOS_OIDC_GROUPS_CLAIM", "realm_access.roles")];
     let logins = test_authenticator(&provider, &path);
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
-    assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
+    assert!(arrival.login.external.groups_missing && roles(&arrival).is_empty());
     provider.set_user_info(json!({"sub": "id-1", "realm_access": {"roles": ["ops"]}}));
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(roles(&arrival), ["ROLE_ADMIN"]);
     // User info about another subject is ignored.
     provider.set_user_info(json!({"sub": "id-2", "realm_access": {"roles": ["ops"]}}));
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
-    assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
+    assert!(arrival.login.external.groups_missing && roles(&arrival).is_empty());
 }
 
 #[tokio::test]
@@ -128,7 +128,7 @@ async fn callback_requires_originating_browser() {
     let departure = logins.begin_login(&KEY, "/").await.unwrap();
     let other = logins.begin_login(&KEY, "/").await.unwrap();
     let given = provider.log_in(&departure.url);
-    let late = Err(OidcError::Late);
+    let late = Err(OidcError::TimedOut);
     assert_eq!(
         logins
             .finish_login(&KEY, &callback_params(&other.cookie, &given))
@@ -159,12 +159,12 @@ async fn callback_requires_originating_browser() {
             .is_ok()
     );
     // A code can be used only once.
-    let refused = Err(OidcError::Refused);
+    let rejected = Err(OidcError::Refused);
     assert_eq!(
         logins
             .finish_login(&KEY, &callback_params(&departure.cookie, &given))
             .await,
-        refused
+        rejected
     );
 }
 
@@ -178,7 +178,7 @@ async fn id_token_is_bound_to_its_login() {
         json!({"aud": [CLIENT_ID, "another program"]}),
         json!({"azp": "another program"}),
         json!({"iss": "https://evil.example"}),
-        json!({"exp": support::provider::now_s() - CLOCK_SKEW_S}),
+        json!({"exp": support::provider::unix_time_secs() - CLOCK_SKEW_S}),
         json!({"sub": ""}),
         json!({"sub": 7}),
     ] {
@@ -191,7 +191,7 @@ async fn id_token_is_bound_to_its_login() {
         let arrival = complete_login(&provider, &logins, &logins).await;
         assert_eq!(arrival, Err(OidcError::Invalid), "{wrong}");
     }
-    provider.set_claims(json!({"iat": support::provider::now_s() + 30, "email": "ann@example.com"}));
+    provider.set_claims(json!({"iat": support::provider::unix_time_secs() + 30, "email": "ann@example.com"}));
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(&*arrival.login.user, "ann@example.com", "clocks may differ");
 }
@@ -217,15 +217,15 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
 
         // A forged token causes at most one key fetch.
         let forged = forge_signature(&first);
-        let refused = Some(Err(AccessTokenError::Refused));
+        let rejected = Some(Err(AccessTokenError::Refused));
         for _ in 0..20 {
-            assert_eq!(logins.authenticate_application(&forged).await, refused);
+            assert_eq!(logins.authenticate_application(&forged).await, rejected);
         }
         let asked = provider.key_request_count();
         assert!(asked <= 3, "{asked}");
         provider.change_key(third);
         let token = provider.token(claims);
-        assert_eq!(logins.authenticate_application(&token).await, refused);
+        assert_eq!(logins.authenticate_application(&token).await, rejected);
         advance_time(61).await;
         assert!(matches!(
             logins.authenticate_application(&token).await,
@@ -249,7 +249,7 @@ async fn forged_tokens_do_not_block_others_during_outage() {
     tokio::time::pause();
     assert_eq!(
         logins.authenticate_application(&forged).await,
-        Some(Err(AccessTokenError::Silent))
+        Some(Err(AccessTokenError::Unavailable))
     );
     tokio::time::advance(std::time::Duration::from_secs(6)).await;
     let before = tokio::time::Instant::now();
@@ -264,25 +264,25 @@ async fn forged_tokens_do_not_block_others_during_outage() {
 async fn slow_or_endless_response_is_aborted() {
     let provider = MockProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
-    provider.set_behavior(ProviderBehavior::Floods);
-    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
-    let why = logins.failure.lock().unwrap().clone().unwrap();
-    assert!(why.contains("more than 1048576 bytes"), "{why}");
+    provider.set_behavior(ProviderBehavior::LargeResponse);
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
+    let reason = logins.failure.lock().unwrap().clone().unwrap();
+    assert!(reason.contains("more than 1048576 bytes"), "{reason}");
 
     advance_time(6).await;
     provider.set_behavior(ProviderBehavior::Hangs);
     tokio::time::pause();
     let before = tokio::time::Instant::now();
-    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
     assert!(before.elapsed().as_secs() <= 5);
     // Subsequent logins do not wait.
     let before = tokio::time::Instant::now();
     for _ in 0..100 {
-        assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
+        assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
     }
     assert_eq!(before.elapsed().as_secs(), 0);
     tokio::time::resume();
-    provider.set_behavior(ProviderBehavior::Well);
+    provider.set_behavior(ProviderBehavior::Normal);
     advance_time(6).await;
     assert!(logins.begin_login(&KEY, "/").await.is_ok());
 }
@@ -293,7 +293,7 @@ async fn no_redirect_to_unresponsive_provider() {
     let logins = test_authenticator(&provider, &[]);
     assert!(complete_login(&provider, &logins, &logins).await.is_ok());
     provider.stop().await;
-    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
 }
 
 #[tokio::test]
@@ -306,9 +306,9 @@ async fn issuer_mismatch_is_rejected() {
         ..logins.settings.clone()
     };
     let logins = OidcAuthenticator::new(&settings, None).unwrap();
-    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
-    let why = logins.failure.lock().unwrap().clone().unwrap();
-    assert!(why.ends_with("set exactly that value"), "{why}");
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
+    let reason = logins.failure.lock().unwrap().clone().unwrap();
+    assert!(reason.ends_with("set exactly that value"), "{reason}");
 }
 
 #[tokio::test]
@@ -325,12 +325,12 @@ async fn errors_contain_no_secret() {
     let logins = OidcAuthenticator::new(&wrong, None).unwrap();
     assert_eq!(
         complete_login(&provider, &logins, &logins).await,
-        Err(OidcError::Silent)
+        Err(OidcError::Unavailable)
     );
-    let why = logins.failure.lock().unwrap().clone().unwrap();
+    let reason = logins.failure.lock().unwrap().clone().unwrap();
     assert!(
-        why.contains("rejected this server's client ID") && !why.contains("hunter2"),
-        "{why}"
+        reason.contains("rejected this server's client ID") && !reason.contains("hunter2"),
+        "{reason}"
     );
 }
 
@@ -361,7 +361,7 @@ async fn plain_oauth_2_requires_stable_id() {
     provider.set_user_info(json!({"username": "Ann", "id": 42}));
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(
-        (&*arrival.login.user, &*arrival.login.company.account.id),
+        (&*arrival.login.user, &*arrival.login.external.account.id),
         ("ann", "42")
     );
     assert_eq!(roles(&arrival), ["visitor"]);
@@ -388,7 +388,7 @@ async fn denied_user_info_is_ignored_and_user_info_failure_aborts_login() {
         provider.override_response("/userinfo", status, json!({}));
         assert_eq!(
             complete_login(&provider, &logins, &logins).await,
-            Err(OidcError::Silent)
+            Err(OidcError::Unavailable)
         );
     }
 }
@@ -411,12 +411,12 @@ async fn wrong_client_secret_is_not_user_error() {
         );
         assert_eq!(
             complete_login(&provider, &logins, &logins).await,
-            Err(OidcError::Silent)
+            Err(OidcError::Unavailable)
         );
-        let why = logins.failure.lock().unwrap().clone().unwrap();
+        let reason = logins.failure.lock().unwrap().clone().unwrap();
         assert!(
-            why.ends_with(&format!("client secret ({error}: not ***)")),
-            "{why}"
+            reason.ends_with(&format!("client secret ({error}: not ***)")),
+            "{reason}"
         );
     }
     provider.override_response("/token", 401, json!({"error": "invalid_grant"}));
@@ -449,5 +449,5 @@ async fn proxy_is_used_unless_failing_or_bypassed() {
     assert_eq!(is_proxied(Some("127.0.0.0/8")).await, Ok(false));
     proxy.override_response(&path, 502, json!({}));
     assert_eq!(is_proxied(None).await, Ok(false));
-    assert_eq!(is_proxied(Some("other.example")).await, Err(OidcError::Silent));
+    assert_eq!(is_proxied(Some("other.example")).await, Err(OidcError::Unavailable));
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::flow::CLOCK_SKEW_S;
-use super::keys::{self, Keys};
+use super::keys::{self, SigningKeys};
 use super::provider::sanitize_for_log;
 use domain::access::Jwt;
 
@@ -37,7 +37,7 @@ pub(super) enum InvalidProviderToken {
     #[error("the token has expired")]
     Expired,
     #[error("the token is not valid yet; check for clock skew between this host and the identity provider")]
-    Early,
+    NotYetValid,
     #[error("nonce mismatch: the token belongs to a different login")]
     Nonce,
     #[error("an ID token cannot be used as an access token")]
@@ -54,7 +54,7 @@ impl<'t> UnverifiedToken<'t> {
     }
 
     /// True if the token claims to be issued by this provider.
-    pub(super) fn claims_issuer(&self, issuer: &str) -> bool {
+    pub(super) fn has_issuer(&self, issuer: &str) -> bool {
         self.claims["iss"] == issuer
     }
 
@@ -67,15 +67,15 @@ impl<'t> UnverifiedToken<'t> {
     /// publishes no keys.
     pub(super) fn check_algorithm(&self) -> Result<(), InvalidProviderToken> {
         match &self.token.header.alg {
-            algorithm if keys::is_supported(algorithm) => Ok(()),
+            algorithm if keys::is_supported_algorithm(algorithm) => Ok(()),
             algorithm => Err(InvalidProviderToken::Algorithm(sanitize_for_log(algorithm))),
         }
     }
 
     /// Verifies the signature, the issuer and the validity period.
-    pub(super) fn check(
+    pub(super) fn verify(
         &self,
-        keys: &Keys,
+        keys: &SigningKeys,
         issuer: &str,
         now_s: u64,
     ) -> Result<Claims, InvalidProviderToken> {
@@ -85,7 +85,7 @@ impl<'t> UnverifiedToken<'t> {
         if !keys.verify_signature(&self.token) {
             return Err(InvalidProviderToken::Signature);
         }
-        if !self.claims_issuer(issuer) {
+        if !self.has_issuer(issuer) {
             return Err(InvalidProviderToken::Issuer);
         }
         let time = |name: &str| self.claims[name].as_f64().map(|seconds| seconds as u64);
@@ -94,7 +94,7 @@ impl<'t> UnverifiedToken<'t> {
         }
         let is_early = |name| time(name).is_some_and(|begins_s| begins_s > now_s + CLOCK_SKEW_S);
         if is_early("nbf") || is_early("iat") {
-            return Err(InvalidProviderToken::Early);
+            return Err(InvalidProviderToken::NotYetValid);
         }
         let is_id_token = self
             .token
@@ -159,7 +159,7 @@ impl Claims {
 }
 
 /// The claim with this name or, if there is none, at this path: `realm_access.roles`.
-pub(super) fn claim<'c>(claims: &'c Value, name: &str) -> Option<&'c Value> {
+pub(super) fn find_claim<'c>(claims: &'c Value, name: &str) -> Option<&'c Value> {
     let whole = claims.get(name);
     let found = whole.or_else(|| name.split('.').try_fold(claims, |inner, part| inner.get(part)));
     found.filter(|value| !value.is_null())

@@ -11,7 +11,7 @@ use http::header::{ACCEPT, HOST, USER_AGENT};
 use http::{Request, Uri};
 use tokio::time::timeout;
 
-use super::provider::{Outcome, sanitize_for_log};
+use super::provider::{ProviderResult, sanitize_for_log};
 use client::http::{HttpClient, Limits, Route, Tls, Url};
 use engine::settings::Proxy;
 
@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeouts and response size limit of a request to the provider.
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
-    answer: REQUEST_TIMEOUT,
+    response: REQUEST_TIMEOUT,
     body_bytes: 1 << 20,
 };
 
@@ -49,9 +49,9 @@ impl Transport {
         url: &str,
         request: http::request::Builder,
         body: Bytes,
-    ) -> Outcome<(u16, Bytes)> {
+    ) -> ProviderResult<(u16, Bytes)> {
         let request = request
-            .header(HOST, host(url)?)
+            .header(HOST, host_header_value(url)?)
             .header(ACCEPT, "application/json")
             .header(USER_AGENT, "rnacos")
             .body(body);
@@ -61,19 +61,19 @@ impl Transport {
             let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
             match send_on_route(route, request.clone()).await {
                 // Without a tunnel, these status codes may come from the proxy itself.
-                Ok(answer @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(answer),
-                Ok(answer) => {
+                Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(response),
+                Ok(response) => {
                     self.record_route(is_direct);
-                    return Ok(answer);
+                    return Ok(response);
                 }
-                Err(why) => failures.push(why),
+                Err(reason) => failures.push(reason),
             }
         }
         doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
     }
 
     /// The routes to a URL, in the order in which they are tried.
-    fn routes(&self, url: &str) -> Outcome<Vec<Route>> {
+    fn routes(&self, url: &str) -> ProviderResult<Vec<Route>> {
         let direct = Route {
             tls: self.tls.clone(),
             limits: LIMITS,
@@ -115,16 +115,16 @@ impl Transport {
     }
 }
 
-async fn send_on_route(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
+async fn send_on_route(route: Route, request: Request<Bytes>) -> ProviderResult<(u16, Bytes)> {
     let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
-    let answer = timeout(REQUEST_TIMEOUT, client.send_and_read(request)).await;
-    let answer = answer.map_err(|_| format!("request timed out after {} s", REQUEST_TIMEOUT.as_secs()))?;
-    let answer = answer.map_err(|error| error.to_string())?;
-    Ok((answer.status().as_u16(), answer.into_body()))
+    let response = timeout(REQUEST_TIMEOUT, client.send_and_read(request)).await;
+    let response = response.map_err(|_| format!("request timed out after {} s", REQUEST_TIMEOUT.as_secs()))?;
+    let response = response.map_err(|error| error.to_string())?;
+    Ok((response.status().as_u16(), response.into_body()))
 }
 
 /// The origin of a URL, without the path.
-fn url_origin(url: &str) -> Outcome<Url> {
+fn url_origin(url: &str) -> ProviderResult<Url> {
     let server = Url::parse(url).map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;
     Ok(Url {
         prefix: String::new(),
@@ -134,7 +134,7 @@ fn url_origin(url: &str) -> Outcome<Url> {
 
 /// Host and port exactly as written in the URL. Some providers derive their issuer from the `Host` header, and accounts
 /// belong to the issuer as written in the settings, with or without a default port.
-fn host(url: &str) -> Outcome<String> {
+fn host_header_value(url: &str) -> ProviderResult<String> {
     let uri: Uri = url
         .parse()
         .map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;
@@ -148,7 +148,7 @@ mod tests {
     fn host_header_matches_url_as_written() {
         for host in ["a.test", "a.test:443", "[::1]:8443"] {
             assert_eq!(
-                super::host(&format!("https://{host}/realms/a@b")).as_deref(),
+                super::host_header_value(&format!("https://{host}/realms/a@b")).as_deref(),
                 Ok(host)
             );
         }

@@ -2,7 +2,7 @@
 
 use client::{ClientError, is_cipher_data_id};
 
-use super::{Kind, Reader};
+use super::{SourceProduct, ServerReader};
 use crate::item::{self, Config, GrayVersionItem, Item, Name, Rule, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::skipped;
@@ -11,12 +11,12 @@ use crate::source::Result;
 /// Number of attempts to read an encrypted config that is being changed.
 const ENCRYPTED_READ_ATTEMPTS: u32 = 3;
 
-impl Reader<'_> {
-    pub(super) async fn configs(&mut self, namespace: &str) -> Result<()> {
+impl ServerReader<'_> {
+    pub(super) async fn read_configs(&mut self, namespace: &str) -> Result<()> {
         let mut variants = 0;
         for listed in self.client.configs(namespace, "", "").await? {
             let name = Name::new(namespace, &listed.group, &listed.data_id);
-            variants += self.config(name).await?;
+            variants += self.read_config(name).await?;
         }
         if !self.is_rnacos {
             return Ok(());
@@ -35,17 +35,17 @@ impl Reader<'_> {
     }
 
     /// Emits a config and its gray versions. Returns the number of gray versions.
-    async fn config(&mut self, name: Name) -> Result<usize> {
+    async fn read_config(&mut self, name: Name) -> Result<usize> {
         let (config, was_decrypted) = match self.read_stored_config(&name).await {
             Ok(Some(read)) => read,
             // The config was deleted after it was listed.
             Ok(None) => return Ok(0),
             // Nacos lists configs whose names it rejects on read, such as names with spaces.
-            Err(ClientError::Refused(why) | ClientError::Conflict(why)) => {
+            Err(ClientError::Refused(reason) | ClientError::Conflict(reason)) => {
                 if is_cipher_data_id(&name.name) {
                     self.emit_notice(Topic::LeftEncrypted, &name).await?;
                 }
-                self.emit(SkippedItem::failure_event(format!("config {name}"), why))
+                self.emit(SkippedItem::failure_event(format!("config {name}"), reason))
                     .await?;
                 return Ok(0);
             }
@@ -90,12 +90,12 @@ impl Reader<'_> {
 
     /// The gray versions of a config; `None` if the server does not expose them.
     async fn read_gray_versions(&mut self, name: &Name) -> Result<Option<Vec<client::RemoteGrayVersion>>> {
-        if self.kind == Kind::RNacos {
+        if self.kind == SourceProduct::RNacos {
             return Ok(None);
         }
         match self.client.list_gray_versions(name.key()).await {
-            Err(ClientError::Refused(why)) => {
-                self.emit(SkippedItem::failure_event(format!("variant beta of {name}"), why))
+            Err(ClientError::Refused(reason)) => {
+                self.emit(SkippedItem::failure_event(format!("variant beta of {name}"), reason))
                     .await?;
                 Ok(None)
             }

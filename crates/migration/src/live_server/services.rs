@@ -6,18 +6,18 @@ use client::{ClientError, Instance, ServiceSettings};
 use domain::model::address;
 use serde_json::Value;
 
-use super::{Kind, Reader};
+use super::{SourceProduct, ServerReader};
 use crate::item::{self, Item, Name, Service, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::{Result, SourceError};
 
-impl Reader<'_> {
-    pub(super) async fn services(&mut self, namespace: &str) -> Result<()> {
+impl ServerReader<'_> {
+    pub(super) async fn read_services(&mut self, namespace: &str) -> Result<()> {
         for service in self.client.services(namespace, "").await? {
             let name = Name::new(namespace, &service.group, &service.name);
-            match self.service(&name).await {
-                Err(SourceError::Client(ClientError::Refused(why))) => {
-                    self.emit(SkippedItem::failure_event(format!("service {name}"), why))
+            match self.read_service(&name).await {
+                Err(SourceError::Client(ClientError::Refused(reason))) => {
+                    self.emit(SkippedItem::failure_event(format!("service {name}"), reason))
                         .await?;
                 }
                 // The service was removed after it was listed.
@@ -28,10 +28,10 @@ impl Reader<'_> {
         Ok(())
     }
 
-    async fn service(&mut self, name: &Name) -> Result<()> {
+    async fn read_service(&mut self, name: &Name) -> Result<()> {
         let instances = self.client.instances(name.key()).await?;
         let (persistent, others): (Vec<_>, Vec<_>) = instances.iter().partition(|it| it.ephemeral == "false");
-        if self.kind == Kind::Nacos {
+        if self.kind == SourceProduct::Nacos {
             let mut set = self
                 .client
                 .service_settings(name.key())

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use mysql_async::Row;
 use mysql_async::prelude::Queryable as _;
 
-use super::rows::{attributes, content, parse_past_change, string_column};
-use super::{Reader, mysql_error, name_from_row};
+use super::rows::{config_attributes, config_content, parse_past_change, string_column};
+use super::{DatabaseReader, mysql_error, name_from_row};
 use crate::item::{Config, HISTORY_BYTES_MAX, Item, Name, PastChange, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::Result;
@@ -49,9 +49,9 @@ struct ConfigRows {
     dropped: usize,
 }
 
-impl Reader<'_> {
-    pub(super) async fn configs(&mut self) -> Result<()> {
-        let tags = self.tags().await?;
+impl DatabaseReader<'_> {
+    pub(super) async fn read_configs(&mut self) -> Result<()> {
+        let tags = self.read_tags().await?;
         let mut places: Vec<_> = self.locate_configs().await?.into_iter().collect();
         places.sort_unstable_by_key(|(_, place)| place.id);
         let mut page = BTreeMap::new();
@@ -67,9 +67,9 @@ impl Reader<'_> {
         self.read_config_page(page, &tags).await
     }
 
-    async fn tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
+    async fn read_tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
         let mut tags: BTreeMap<Name, Vec<String>> = BTreeMap::new();
-        for row in self.table("config_tags_relation").await?.unwrap_or_default() {
+        for row in self.read_table("config_tags_relation").await?.unwrap_or_default() {
             let tags = tags.entry(name_from_row(&row)).or_default();
             let tag = string_column(&row, "tag_name");
             // Tags in the default namespace are also stored twice.
@@ -129,21 +129,21 @@ impl Reader<'_> {
             "SELECT * FROM config_info WHERE id IN ({}) ORDER BY id",
             join_ids(&ids)
         );
-        let rows = self.rows(query).await?;
+        let rows = self.query_rows(query).await?;
         let sizes = self.read_change_sizes(&places).await?;
         let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
         for row in rows {
             let name = name_from_row(&row);
-            let content = match content(&row) {
+            let content = match config_content(&row) {
                 Ok(content) => content,
-                Err(why) => {
-                    self.emit(SkippedItem::failure_event(format!("config {name}"), why))
+                Err(reason) => {
+                    self.emit(SkippedItem::failure_event(format!("config {name}"), reason))
                         .await?;
                     continue;
                 }
             };
             let mut place = places.remove(&name).unwrap_or_default();
-            let size = place.keep_newest(&sizes);
+            let size = place.keep_newest_changes(&sizes);
             if place.dropped > 0 {
                 let what = format!("oldest versions of {name} ({})", place.dropped);
                 self.emit(SkippedItem::skip_event(what, "the config's history is too large"))
@@ -155,7 +155,7 @@ impl Reader<'_> {
             }
             bytes += size;
             wanted.append(&mut place.changes);
-            let mut attributes = attributes(&row);
+            let mut attributes = config_attributes(&row);
             attributes.tags = tags.get(&name).map(|tags| tags.join(",")).unwrap_or_default();
             waiting.push(Config {
                 content,
@@ -167,7 +167,7 @@ impl Reader<'_> {
         self.emit_with_history(&mut waiting, &mut wanted).await
     }
 
-    async fn rows(&mut self, query: String) -> Result<Vec<Row>> {
+    async fn query_rows(&mut self, query: String) -> Result<Vec<Row>> {
         self.connection
             .query(query)
             .await
@@ -189,7 +189,7 @@ impl Reader<'_> {
             let ids = join_ids(part);
             let query =
                 format!("SELECT nid, LENGTH(content) AS bytes FROM his_config_info WHERE nid IN ({ids})");
-            let rows = self.rows(query).await?;
+            let rows = self.query_rows(query).await?;
             sizes.extend(
                 rows.iter()
                     .map(|row| (number_column(row, "nid"), number_column(row, "bytes") as usize)),
@@ -209,7 +209,7 @@ impl Reader<'_> {
                  WHERE nid IN ({}) ORDER BY nid",
                 join_ids(part)
             );
-            for row in self.rows(query).await? {
+            for row in self.query_rows(query).await? {
                 changes
                     .entry(name_from_row(&row))
                     .or_default()
@@ -244,7 +244,7 @@ impl Reader<'_> {
 
 impl ConfigRows {
     /// Drops the oldest changes that exceed the limits of a config. Returns the size of the remaining ones.
-    fn keep_newest(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
+    fn keep_newest_changes(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
         let mut kept_bytes = 0;
         let fits = self.changes.iter().take_while(|id| {
             let bytes = kept_bytes + sizes.get(id).copied().unwrap_or_default();

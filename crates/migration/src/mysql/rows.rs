@@ -12,7 +12,7 @@ pub(super) fn string_column(row: &Row, column: &str) -> String {
 }
 
 /// The content of a config.
-pub(super) fn content(row: &Row) -> Result<String, String> {
+pub(super) fn config_content(row: &Row) -> Result<String, String> {
     match row.get_opt("content") {
         Some(Ok(content)) => Ok(content),
         Some(Err(_)) => Err("the content is not valid UTF-8".to_owned()),
@@ -35,7 +35,7 @@ pub(super) fn is_enabled(row: &Row) -> bool {
 }
 
 /// The attributes except the tags, which have their own table.
-pub(super) fn attributes(row: &Row) -> Attributes {
+pub(super) fn config_attributes(row: &Row) -> Attributes {
     Attributes {
         kind: string_column(row, "type"),
         description: string_column(row, "c_desc"),
@@ -61,8 +61,8 @@ pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
     }
     Some(PastChange {
         operation,
-        content: content(row).ok()?,
-        attributes: attributes(row),
+        content: config_content(row).ok()?,
+        attributes: config_attributes(row),
         at_ms: row
             .get_opt::<Option<i64>, _>("at_ms")
             .and_then(Result::ok)

@@ -18,7 +18,7 @@ pub(super) struct Accounts {
     pub(super) users: Vec<User>,
     pub(super) namespaces: Vec<String>,
     /// Whether the source omits which namespaces a user may access. Some users may be meant to access only a few.
-    pub(super) lacks_scopes: bool,
+    pub(super) scopes_missing: bool,
 }
 
 /// The namespaces that a user may access.
@@ -35,14 +35,14 @@ impl Accounts {
             let what = || format!("user {}", user.name);
             let hash = user.password_hash.as_deref().filter(|hash| !hash.is_empty());
             let Some(hash) = hash.filter(|_| user.is_enabled) else {
-                let why = match (user.is_enabled, &user.source) {
+                let reason = match (user.is_enabled, &user.source) {
                     (false, _) => "the user is disabled",
                     (true, Some(source)) if !source.is_empty() => {
                         "external account: the password is managed by another system"
                     }
                     (true, _) => "the password hash is missing",
                 };
-                each(SkippedItem::skip_event(what(), why))?;
+                each(SkippedItem::skip_event(what(), reason))?;
                 continue;
             };
             each(SourceEvent::Item(Item::User(item::User {
@@ -51,10 +51,10 @@ impl Accounts {
             })))?;
             let (role, permissions) = match self.role_and_permissions(user) {
                 Ok(found) => found,
-                Err(why) => {
+                Err(reason) => {
                     each(SkippedItem::skip_event(
                         format!("permissions of {}", user.name),
-                        why,
+                        reason,
                     ))?;
                     continue;
                 }
@@ -88,7 +88,7 @@ impl Accounts {
         } else {
             return Err("unknown role");
         };
-        if self.lacks_scopes {
+        if self.scopes_missing {
             return Err(
                 "the file does not specify which namespaces the user can access; assign a role to the user",
             );

@@ -26,28 +26,28 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     let mut transport = Transport::with_route(route, Credentials::None)?;
     let mut streamed = match transport.stream(BACKUP_ROUTE_PATH, &[("token", token)]).await? {
         Ok(streamed) => streamed,
-        Err(answer) => {
-            let why = format!("failed to download a backup from r-nacos: {}", answer.body_text());
-            return Err(ClientError::Refused(why));
+        Err(response) => {
+            let reason = format!("failed to download a backup from r-nacos: {}", response.body_text());
+            return Err(ClientError::Refused(reason));
         }
     };
     let (mut bytes, mut waiting) = (0, Vec::new());
     while let Some(part) = streamed.next().await? {
         bytes += part.len();
         if bytes > bytes_max {
-            let why = format!("the r-nacos backup exceeds {bytes_max} bytes");
-            return Err(ClientError::Refused(why));
+            let reason = format!("the r-nacos backup exceeds {bytes_max} bytes");
+            return Err(ClientError::Refused(reason));
         }
         waiting.extend_from_slice(&part);
         if waiting.len() >= WRITE_CHUNK_BYTES {
-            out = write(out, std::mem::take(&mut waiting)).await?;
+            out = write_chunk(out, std::mem::take(&mut waiting)).await?;
         }
     }
-    write(out, waiting).await
+    write_chunk(out, waiting).await
 }
 
 /// Writes a chunk of the backup on a blocking thread.
-async fn write<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
+async fn write_chunk<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
     let written = tokio::task::spawn_blocking(move || out.write_all(&bytes).map(|()| out)).await;
     let written = written.unwrap_or_else(|error| Err(io::Error::other(error)));
     written.map_err(|error| ClientError::Refused(format!("failed to save the r-nacos backup: {error}")))

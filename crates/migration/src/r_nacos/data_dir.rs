@@ -6,9 +6,9 @@ use std::path::Path;
 
 use prost::Message;
 
-use super::messages::{LogRecord, RaftIndex, SnapshotHeader, SnapshotRecord, frames};
+use super::messages::{LogRecord, RaftIndex, SnapshotHeader, SnapshotRecord, read_frames};
 use super::records::RecordConverter;
-use super::replay::Replay;
+use super::replay::ReplayState;
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// Size of the header of a log file.
@@ -21,21 +21,21 @@ const INDEX_HEAD_BYTES: u64 = 8;
 /// # Errors
 /// The directory is not an r-nacos data directory, r-nacos is running on it, or a file is corrupt.
 pub fn read_data_dir(dir: &Path, each: ItemCallback<'_>) -> Result<()> {
-    let _lock = lock(dir)?;
+    let _lock = lock_data_dir(dir)?;
     read_data_dir_unlocked(dir, each)
 }
 
 /// Reads a copy of a data directory, without taking the lock.
 pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Result<()> {
     let index_file = dir.join("index");
-    let index = messages(&index_file, INDEX_HEAD_BYTES)?.next();
+    let index = read_messages(&index_file, INDEX_HEAD_BYTES)?.next();
     let index = index.ok_or_else(|| corrupt_file_error(&index_file, &"the file is empty"))??;
     let index = RaftIndex::decode(&*index).map_err(|error| corrupt_file_error(&index_file, &error))?;
-    let mut replay = Replay::default();
+    let mut replay = ReplayState::default();
     let mut last = 0;
     if let Some(newest) = index.snapshots.last() {
         let file = dir.join(format!("snapshot_{}", newest.id));
-        let mut found = messages(&file, 0)?;
+        let mut found = read_messages(&file, 0)?;
         let head = found
             .next()
             .ok_or_else(|| corrupt_file_error(&file, &"the file is empty"))??;
@@ -49,7 +49,7 @@ pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Resu
     }
     for log in index.logs.iter().filter(|log| !log.is_removed) {
         let file = dir.join(format!("log_{}", log.id));
-        for record in messages(&file, LOG_HEAD_BYTES)? {
+        for record in read_messages(&file, LOG_HEAD_BYTES)? {
             let record = LogRecord::decode(&*record?).map_err(|error| corrupt_file_error(&file, &error))?;
             if record.index > last {
                 replay.apply(&record.value)?;
@@ -65,7 +65,7 @@ pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Resu
 }
 
 /// Takes the lock that a running r-nacos holds.
-fn lock(dir: &Path) -> Result<File> {
+fn lock_data_dir(dir: &Path) -> Result<File> {
     let path = dir.join("db_lock");
     let file = File::open(&path).map_err(|error| {
         SourceError::Unreadable(format!(
@@ -82,14 +82,14 @@ fn lock(dir: &Path) -> Result<File> {
     }
 }
 
-fn messages(path: &Path, from: u64) -> Result<impl Iterator<Item = Result<Vec<u8>>>> {
+fn read_messages(path: &Path, from: u64) -> Result<impl Iterator<Item = Result<Vec<u8>>>> {
     let mut file = File::open(path).map_err(SourceError::file(path))?;
     file.seek(SeekFrom::Start(from))
         .map_err(SourceError::file(path))?;
     let path = path.to_owned();
-    Ok(frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::file(&path))))
+    Ok(read_frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::file(&path))))
 }
 
-fn corrupt_file_error(path: &Path, why: &dyn std::fmt::Display) -> SourceError {
-    SourceError::Unreadable(format!("{}: {why}", path.display()))
+fn corrupt_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SourceError {
+    SourceError::Unreadable(format!("{}: {reason}", path.display()))
 }

@@ -19,7 +19,7 @@ pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let mut file = BufReader::new(file);
     let head = file.fill_buf().map_err(SourceError::file(path))?;
-    let unreadable = |why: &str| Err(SourceError::Unreadable(why.to_owned()));
+    let unreadable = |reason: &str| Err(SourceError::Unreadable(reason.to_owned()));
     if head.starts_with(MAGIC) {
         return read_transfer(file, each);
     }

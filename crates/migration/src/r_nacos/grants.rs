@@ -24,7 +24,7 @@ pub(super) struct Grants {
 
 impl Grants {
     /// Whether the user has non-administrator roles, which must be mapped to a built-in r-nacos role.
-    pub(super) fn has_own_roles(&self, user: &str) -> bool {
+    pub(super) fn has_non_admin_roles(&self, user: &str) -> bool {
         self.roles
             .iter()
             .any(|role| role.user == user && role.role != ADMINISTRATOR)

@@ -195,20 +195,20 @@ pub(super) struct Instance {
 
 /// Iterates over the length-prefixed messages of a file. Stops at the end of the file or at a length of zero, because
 /// files are padded with zeros after the last message.
-pub fn frames(mut file: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+pub fn read_frames(mut file: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
     let mut is_over = false;
     std::iter::from_fn(move || {
         if is_over {
             return None;
         }
-        let frame = frame(&mut file).transpose();
+        let frame = read_frame(&mut file).transpose();
         is_over = !matches!(frame, Some(Ok(_)));
         frame
     })
 }
 
-fn frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
-    let broken = |why: &str| io::Error::new(io::ErrorKind::InvalidData, why.to_owned());
+fn read_frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
+    let broken = |reason: &str| io::Error::new(io::ErrorKind::InvalidData, reason.to_owned());
     let mut length = 0_u64;
     for shift in (0..64).step_by(7) {
         let Some(byte) = file.fill_buf()?.first().copied() else {

@@ -48,16 +48,16 @@ impl RecordConverter {
         each: ItemCallback<'_>,
     ) -> Result<()> {
         match table {
-            "T_CONFIG" => config(key, read(table, value)?, each),
-            "T_NAMESPACE" => self.namespace(key, read(table, value)?, each),
+            "T_CONFIG" => convert_config(key, decode_record(table, value)?, each),
+            "T_NAMESPACE" => self.convert_namespace(key, decode_record(table, value)?, each),
             "T_USER" => {
-                self.accounts.users.push(read::<User>(table, value)?);
+                self.accounts.users.push(decode_record::<User>(table, value)?);
                 Ok(())
             }
             "T_NAMING_INSTANCE" => {
                 let instance =
                     Instance::decode_length_delimited(value).map_err(|error| decode_error(table, &error))?;
-                each(self::instance(instance))
+                each(self::convert_instance(instance))
             }
             "T_MCP_SERVER" | "T_MCP_TOOL_SPEC" => {
                 self.mcp += 1;
@@ -96,7 +96,7 @@ impl RecordConverter {
         Ok(())
     }
 
-    fn namespace(&mut self, key: &[u8], row: Namespace, each: ItemCallback<'_>) -> Result<()> {
+    fn convert_namespace(&mut self, key: &[u8], row: Namespace, each: ItemCallback<'_>) -> Result<()> {
         let id = if row.id.is_empty() {
             String::from_utf8_lossy(key).into_owned()
         } else {
@@ -119,7 +119,7 @@ impl RecordConverter {
     }
 }
 
-fn read<M: Message + Default>(table: &str, value: &[u8]) -> Result<M> {
+fn decode_record<M: Message + Default>(table: &str, value: &[u8]) -> Result<M> {
     M::decode(value).map_err(|error| decode_error(table, &error))
 }
 
@@ -127,7 +127,7 @@ fn decode_error(table: &str, error: &prost::DecodeError) -> SourceError {
     SourceError::Unreadable(format!("corrupted record in table {table}: {error}"))
 }
 
-fn config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
+fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
     let key = String::from_utf8_lossy(key);
     let mut parts = key.split(SEPARATOR);
     let mut next = || parts.next().unwrap_or_default();
@@ -173,7 +173,7 @@ fn versions_to_changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<P
     changes
 }
 
-fn instance(row: Instance) -> SourceEvent {
+fn convert_instance(row: Instance) -> SourceEvent {
     let name = Name::new(&row.namespace, &row.group, &row.service);
     let shown = format!(
         "instance {} of {name}",

@@ -16,7 +16,7 @@ const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
 /// The records at a given log position.
 #[derive(Debug, Default)]
-pub(super) struct Replay {
+pub(super) struct ReplayState {
     /// Records, keyed by table and key.
     pub(super) records: BTreeMap<(String, Vec<u8>), Vec<u8>>,
 }
@@ -85,7 +85,7 @@ struct InstanceKey {
     port: u32,
 }
 
-impl Replay {
+impl ReplayState {
     /// Inserts a record from a snapshot.
     pub(super) fn put(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> Result<()> {
         let key = match table {
@@ -109,13 +109,13 @@ impl Replay {
         };
         for (name, data) in request {
             match name.as_str() {
-                "ConfigSet" => self.set_config(read(data)?)?,
+                "ConfigSet" => self.set_config(parse_entry_data(data)?)?,
                 "ConfigFullValue" => {
-                    let KeyAndValue { key, value } = read(data)?;
+                    let KeyAndValue { key, value } = parse_entry_data(data)?;
                     self.records.insert((CONFIG_TABLE.to_owned(), key), value);
                 }
                 "ConfigRemove" => {
-                    let ConfigRemove { key } = read(data)?;
+                    let ConfigRemove { key } = parse_entry_data(data)?;
                     self.remove(CONFIG_TABLE, key.into_bytes());
                 }
                 "TableManagerReq" => self.change_table(data)?,
@@ -162,10 +162,10 @@ impl Replay {
 
     fn change_table(&mut self, data: &Value) -> Result<()> {
         if let Some(set) = data.get("Set") {
-            let row: TableRow = read(set)?;
+            let row: TableRow = parse_entry_data(set)?;
             self.records.insert((row.table_name, row.key), row.value);
         } else if let Some(removed) = data.get("Remove") {
-            let row: TableRow = read(removed)?;
+            let row: TableRow = parse_entry_data(removed)?;
             self.remove(&row.table_name, row.key);
         } else if let Some(dropped) = data.get("Drop").and_then(Value::as_str) {
             self.records.retain(|(table, _), _| table != dropped);
@@ -184,7 +184,7 @@ impl Replay {
         else {
             return Ok(());
         };
-        let set: NamespaceParam = read(set)?;
+        let set: NamespaceParam = parse_entry_data(set)?;
         let place = (NAMESPACE_TABLE.to_owned(), set.namespace_id.clone().into_bytes());
         let known = self
             .records
@@ -232,7 +232,7 @@ impl Replay {
             return Ok(());
         };
         if let Some(removed) = request.get("RemoveInstance") {
-            let key: InstanceKey = read(removed)?;
+            let key: InstanceKey = parse_entry_data(removed)?;
             let row = Instance {
                 ip: key.ip,
                 port: key.port,
@@ -248,7 +248,7 @@ impl Replay {
             .iter()
             .find_map(|name| request.pointer(&format!("/{name}/param")));
         let Some(set) = set else { return Ok(()) };
-        let set: InstanceParam = read(set)?;
+        let set: InstanceParam = parse_entry_data(set)?;
         let row = Instance {
             ip: set.ip,
             port: set.port,
@@ -281,7 +281,7 @@ fn instance_key(row: &Instance) -> Vec<u8> {
     format!("{namespace}\0{group}\0{service}\0{ip}\0{port}").into_bytes()
 }
 
-fn read<'de, T: Deserialize<'de>>(data: &'de Value) -> Result<T> {
+fn parse_entry_data<'de, T: Deserialize<'de>>(data: &'de Value) -> Result<T> {
     T::deserialize(data).map_err(|error| corrupt_entry_error(&error))
 }
 
@@ -300,11 +300,11 @@ mod tests {
             serde_json::json!({"Normal": {"data": {"NamespaceReq": {"Update": namespace}}}}).to_string()
         };
         let config = r#"{"Normal":{"data":{"ConfigSet":{"key":"d\u0002g\u0002a","value":"x"}}}}"#;
-        let mut replay = Replay::default();
+        let mut replay = ReplayState::default();
         for entry in [&rename("a"), config, &rename("b")] {
             replay.apply(entry.as_bytes()).expect("an entry");
         }
-        let namespaces = |replay: &Replay| {
+        let namespaces = |replay: &ReplayState| {
             let names = replay
                 .records
                 .keys()

@@ -32,7 +32,7 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     for_each_row(&database, CONFIGS_QUERY, |row| {
         let config = Config {
             content: string_column(row, 3)?,
-            versions: self::versions(&mut versions, row)?,
+            versions: read_versions(&mut versions, row)?,
             kind: row.get(4).map_err(sqlite_error)?,
             description: row.get(5).map_err(sqlite_error)?,
         };
@@ -55,7 +55,7 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let mut users = 0;
     for_each_row(&database, USERS_QUERY, |row| {
         users += 1;
-        let user = user(row)?;
+        let user = parse_user_row(row)?;
         records.convert_record("T_USER", user.name.as_bytes(), &user.encode_to_vec(), each)
     })?;
     if users == 0 {
@@ -73,7 +73,7 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     records.finish(each)
 }
 
-fn versions(statement: &mut Statement<'_>, config: &Row<'_>) -> Result<Vec<Version>> {
+fn read_versions(statement: &mut Statement<'_>, config: &Row<'_>) -> Result<Vec<Version>> {
     let key = [0, 1, 2].map(|column| config.get::<_, Option<String>>(column));
     let [data_id, group, namespace] = key.map(|value| value.map_err(sqlite_error));
     let mut rows = statement
@@ -95,7 +95,7 @@ fn versions(statement: &mut Statement<'_>, config: &Row<'_>) -> Result<Vec<Versi
     Ok(versions)
 }
 
-fn user(row: &Row<'_>) -> Result<User> {
+fn parse_user_row(row: &Row<'_>) -> Result<User> {
     let name = string_column(row, 0)?;
     let roles = serde_json::from_str(&string_column(row, 4)?);
     let roles = roles.map_err(|error| {

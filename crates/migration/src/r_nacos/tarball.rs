@@ -55,16 +55,16 @@ pub(super) fn read_tarball(mut file: impl BufRead, each: ItemCallback<'_>) -> Re
             .open(dir.path().join(name));
         let mut target = match target {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                let why = "the archive contains multiple data directories; extract it and import one of them";
-                return Err(SourceError::Unreadable(why.to_owned()));
+                let reason = "the archive contains multiple data directories; extract it and import one of them";
+                return Err(SourceError::Unreadable(reason.to_owned()));
             }
             target => target.map_err(broken)?,
         };
         io::copy(&mut entry, &mut target).map_err(broken)?;
     }
     if !has_index {
-        let why = "the archive contains no r-nacos data directory";
-        return Err(SourceError::Unreadable(why.to_owned()));
+        let reason = "the archive contains no r-nacos data directory";
+        return Err(SourceError::Unreadable(reason.to_owned()));
     }
     read_data_dir_unlocked(dir.path(), each)
 }

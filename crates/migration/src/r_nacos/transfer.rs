@@ -5,7 +5,7 @@ use std::io::BufRead;
 
 use prost::Message;
 
-use super::messages::{TransferHeader, TransferRecord, frames};
+use super::messages::{TransferHeader, TransferRecord, read_frames};
 use super::records::RecordConverter;
 use crate::source::{ItemCallback, Result, SourceError};
 
@@ -17,16 +17,16 @@ pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 /// # Errors
 /// The file has a different format or is corrupt.
 pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<()> {
-    let broken = |why: &dyn std::fmt::Display| {
-        SourceError::Unreadable(format!("the transfer file is corrupted: {why}"))
+    let broken = |reason: &dyn std::fmt::Display| {
+        SourceError::Unreadable(format!("the transfer file is corrupted: {reason}"))
     };
     let mut magic = [0; MAGIC.len()];
     let started = file.read_exact(&mut magic);
     if started.is_err() || magic != *MAGIC {
-        let why = "not an r-nacos transfer file";
-        return Err(SourceError::Unreadable(why.to_owned()));
+        let reason = "not an r-nacos transfer file";
+        return Err(SourceError::Unreadable(reason.to_owned()));
     }
-    let mut messages = frames(file).map(|message| message.map_err(|error| broken(&error)));
+    let mut messages = read_frames(file).map(|message| message.map_err(|error| broken(&error)));
     let header = messages
         .next()
         .ok_or_else(|| broken(&"the header is missing"))??;

@@ -31,9 +31,9 @@ const EMPTY_NAMESPACE_REASON: &str = "r-nacos imports a namespace only if it con
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ItemWriteResult {
     /// The item was written, without these attributes.
-    Without(Vec<&'static str>),
+    WrittenWithout(Vec<&'static str>),
     /// The item was skipped because r-nacos cannot store it.
-    Left(SkippedItem),
+    Skipped(SkippedItem),
 }
 
 /// A transfer file that is being written.
@@ -45,7 +45,7 @@ pub struct TransferWriter<W> {
     /// Service and address of each instance written so far.
     addresses: BTreeSet<(item::Name, String, u16)>,
     /// Namespaces of the configs and instances in the file.
-    used: BTreeSet<String>,
+    used_namespaces: BTreeSet<String>,
     /// Namespaces that are not written yet.
     namespaces: Vec<item::Namespace>,
     grants: Grants,
@@ -74,7 +74,7 @@ impl<W: Write> TransferWriter<W> {
             now_ms,
             versions: 0,
             addresses: BTreeSet::new(),
-            used: BTreeSet::new(),
+            used_namespaces: BTreeSet::new(),
             namespaces: Vec::new(),
             grants: Grants::default(),
         })
@@ -86,21 +86,21 @@ impl<W: Write> TransferWriter<W> {
     /// The file cannot be written.
     pub fn write_item(&mut self, item: Item) -> io::Result<Option<ItemWriteResult>> {
         let what = item.label();
-        let left = |why: &str| ItemWriteResult::Left(skipped_item(what, why));
+        let left = |reason: &str| ItemWriteResult::Skipped(skipped_item(what, reason));
         Ok(Some(match item {
             Item::Namespace(it) => {
                 self.namespaces.push(it);
                 return Ok(None);
             }
             Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED),
-            Item::Config(it) => self.config(*it)?,
+            Item::Config(it) => self.write_config(*it)?,
             Item::Variant(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::PROMPTS_AND_SKILLS_UNSUPPORTED),
             Item::Service(_) => left("r-nacos does not store service settings"),
             Item::Instance(it) => {
                 let address = (it.name.clone(), it.ip.clone(), it.port);
                 if self.addresses.insert(address) {
-                    self.instance(it)?
+                    self.write_instance(it)?
                 } else {
                     left("r-nacos allows only one instance per address and port in a service")
                 }
@@ -129,9 +129,9 @@ impl<W: Write> TransferWriter<W> {
         let mut done = Vec::new();
         for it in std::mem::take(&mut self.namespaces) {
             let shown = format!("namespace {}", it.id);
-            let written = match self.used.contains(&it.id) {
-                true => self.namespace(it)?,
-                false => ItemWriteResult::Left(skipped_item(shown.clone(), EMPTY_NAMESPACE_REASON)),
+            let written = match self.used_namespaces.contains(&it.id) {
+                true => self.write_namespace(it)?,
+                false => ItemWriteResult::Skipped(skipped_item(shown.clone(), EMPTY_NAMESPACE_REASON)),
             };
             done.push((shown, written));
         }
@@ -151,11 +151,11 @@ impl<W: Write> TransferWriter<W> {
                         allowed,
                         ..User::default()
                     };
-                    let lost = self.grants.has_own_roles(&user).then_some("its role names");
-                    self.record(USER_TABLE, user.into_bytes(), row.encode_to_vec())?;
-                    ItemWriteResult::Without(lost.into_iter().collect())
+                    let lost = self.grants.has_non_admin_roles(&user).then_some("its role names");
+                    self.write_record(USER_TABLE, user.into_bytes(), row.encode_to_vec())?;
+                    ItemWriteResult::WrittenWithout(lost.into_iter().collect())
                 }
-                Err(why) => ItemWriteResult::Left(skipped_item(shown.clone(), &why)),
+                Err(reason) => ItemWriteResult::Skipped(skipped_item(shown.clone(), &reason)),
             };
             done.push((shown, written));
         }
@@ -165,7 +165,7 @@ impl<W: Write> TransferWriter<W> {
 
     /// Writes a namespace. r-nacos only renames namespaces that it already knows, so this record must come after a
     /// record in that namespace.
-    fn namespace(&mut self, it: item::Namespace) -> io::Result<ItemWriteResult> {
+    fn write_namespace(&mut self, it: item::Namespace) -> io::Result<ItemWriteResult> {
         let lost = if it.description.is_empty() {
             Vec::new()
         } else {
@@ -176,18 +176,18 @@ impl<W: Write> TransferWriter<W> {
             name: it.name,
             kind: USER_CREATED_KIND.to_owned(),
         };
-        self.record(NAMESPACE_TABLE, it.id.into_bytes(), row.encode_to_vec())?;
-        Ok(ItemWriteResult::Without(lost))
+        self.write_record(NAMESPACE_TABLE, it.id.into_bytes(), row.encode_to_vec())?;
+        Ok(ItemWriteResult::WrittenWithout(lost))
     }
 
-    fn config(&mut self, it: item::Config) -> io::Result<ItemWriteResult> {
+    fn write_config(&mut self, it: item::Config) -> io::Result<ItemWriteResult> {
         let kept = Attributes {
             kind: it.attributes.kind.clone(),
             description: it.attributes.description.clone(),
             ..Attributes::default()
         };
         let lost = it.attributes.differences(&kept);
-        let mut versions = versions(&it, self.now_ms);
+        let mut versions = config_versions(&it, self.now_ms);
         for version in &mut versions {
             self.versions += 1;
             version.id = self.versions;
@@ -196,7 +196,7 @@ impl<W: Write> TransferWriter<W> {
         if !it.name.namespace.is_empty() {
             key = format!("{key}\u{2}{}", it.name.namespace);
         }
-        self.used.insert(it.name.namespace);
+        self.used_namespaces.insert(it.name.namespace);
         let given = |text: String| (!text.is_empty()).then_some(text);
         let row = Config {
             content: it.content,
@@ -204,12 +204,12 @@ impl<W: Write> TransferWriter<W> {
             kind: given(kept.kind),
             description: given(kept.description),
         };
-        self.record(CONFIG_TABLE, key.into_bytes(), row.encode_to_vec())?;
-        Ok(ItemWriteResult::Without(lost))
+        self.write_record(CONFIG_TABLE, key.into_bytes(), row.encode_to_vec())?;
+        Ok(ItemWriteResult::WrittenWithout(lost))
     }
 
-    fn instance(&mut self, it: item::Instance) -> io::Result<ItemWriteResult> {
-        self.used.insert(it.name.namespace.clone());
+    fn write_instance(&mut self, it: item::Instance) -> io::Result<ItemWriteResult> {
+        self.used_namespaces.insert(it.name.namespace.clone());
         let row = Instance {
             ip: it.ip,
             port: it.port.into(),
@@ -223,11 +223,11 @@ impl<W: Write> TransferWriter<W> {
             service: it.name.name,
             cluster: Some(it.cluster),
         };
-        self.record(INSTANCE_TABLE, Vec::new(), row.encode_length_delimited_to_vec())?;
-        Ok(ItemWriteResult::Without(Vec::new()))
+        self.write_record(INSTANCE_TABLE, Vec::new(), row.encode_length_delimited_to_vec())?;
+        Ok(ItemWriteResult::WrittenWithout(Vec::new()))
     }
 
-    fn record(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
+    fn write_record(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
         let table_id = (1..).zip(TABLES).find(|(_, name)| *name == table);
         let record = TransferRecord {
             table: String::new(),
@@ -239,17 +239,17 @@ impl<W: Write> TransferWriter<W> {
     }
 }
 
-fn skipped_item(what: String, why: &str) -> SkippedItem {
+fn skipped_item(what: String, reason: &str) -> SkippedItem {
     SkippedItem {
         what,
-        why: why.to_owned(),
-        is_failure: why == DATA_KEYS_UNSUPPORTED,
+        why: reason.to_owned(),
+        is_failure: reason == DATA_KEYS_UNSUPPORTED,
     }
 }
 
 /// The versions of a config; the newest has the current content. r-nacos adds no version for a publish that changes
 /// nothing.
-fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
+fn config_versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
     let mut versions: Vec<Version> = Vec::new();
     let mut add = |content: &str, at_ms: i64, user: &str| {
         if versions.last().is_none_or(|last| last.content != content) {
@@ -308,8 +308,8 @@ mod tests {
             writer.write_item(item).expect("it is taken");
         }
         let (file, done) = writer.finish().expect("a file");
-        assert_eq!(done[0].1, ItemWriteResult::Without(Vec::new()));
-        assert!(matches!(&done[1], (shown, ItemWriteResult::Left(_)) if shown == "namespace b"));
+        assert_eq!(done[0].1, ItemWriteResult::WrittenWithout(Vec::new()));
+        assert!(matches!(&done[1], (shown, ItemWriteResult::Skipped(_)) if shown == "namespace b"));
         let mut found = Vec::new();
         let read = read_transfer(&*file, &mut |it| {
             found.push(it);

@@ -11,7 +11,7 @@ use raft::Index;
 
 use crate::input::Input;
 
-/// Number of kinds of commands that [`command`] generates.
+/// Number of kinds of commands that [`arbitrary_command`] generates.
 pub(super) const NAMING_COMMAND_KIND_COUNT: usize = 10;
 
 /// The service that a command refers to, and the other names in the command.
@@ -82,69 +82,69 @@ pub(super) fn numbers_are_valid(command: &Command) -> bool {
     let weight = |weight: f64| weight.is_finite() && weight >= 0.0;
     match command {
         Command::Naming(NamingCommand::InstancePut { persistent, .. }) => weight(persistent.instance.weight),
-        Command::Naming(NamingCommand::ServiceCreate { set, .. })
-        | Command::Naming(NamingCommand::ServicePut { set, .. }) => set.protect_threshold.is_finite(),
+        Command::Naming(NamingCommand::ServiceCreate { settings, .. })
+        | Command::Naming(NamingCommand::ServicePut { settings, .. }) => settings.protect_threshold.is_finite(),
         Command::Naming(NamingCommand::OverridePut { patch, .. }) => patch.weight.is_none_or(weight),
         _ => true,
     }
 }
 
 /// Generates a command of this kind.
-pub(super) fn command(kind: usize, input: &mut Input<'_>) -> Command {
+pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
     match kind {
         0 => Command::Naming(NamingCommand::InstancePut {
             service: arbitrary_service_key(input),
-            endpoint: endpoint(input),
+            endpoint: arbitrary_endpoint(input),
             persistent: StoredInstance {
                 instance: Arc::new(Instance {
-                    weight: weight(input),
+                    weight: arbitrary_weight(input),
                     enabled: input.read_bool(),
-                    metadata: metadata(input),
+                    metadata: arbitrary_metadata(input),
                 }),
                 healthy: input.read_bool(),
             },
         }),
         1 => Command::Naming(NamingCommand::InstanceRemove {
             service: arbitrary_service_key(input),
-            endpoint: endpoint(input),
+            endpoint: arbitrary_endpoint(input),
         }),
         2 => Command::Naming(NamingCommand::Health(
             (0..input.number_below(4))
-                .map(|_| (arbitrary_service_key(input), endpoint(input), input.read_bool()))
+                .map(|_| (arbitrary_service_key(input), arbitrary_endpoint(input), input.read_bool()))
                 .collect(),
         )),
         3 => Command::Naming(NamingCommand::ServiceCreate {
             service: arbitrary_service_key(input),
-            set: arbitrary_service_metadata(input),
+            settings: arbitrary_service_metadata(input),
         }),
         4 => Command::Naming(NamingCommand::ServicePut {
             service: arbitrary_service_key(input),
-            set: arbitrary_service_metadata(input),
+            settings: arbitrary_service_metadata(input),
         }),
         5 => Command::Naming(NamingCommand::ServiceRemove(arbitrary_service_key(input))),
         6 => Command::Naming(NamingCommand::ClusterPut {
             service: arbitrary_service_key(input),
             cluster: input.read_string().into(),
-            set: ClusterMetadata {
+            settings: ClusterMetadata {
                 check_port: input.u16(),
                 use_instance_port: input.read_bool(),
                 checker: input.read_string().into(),
-                metadata: metadata(input),
+                metadata: arbitrary_metadata(input),
             },
             ephemeral: input.read_bool(),
         }),
         7 => Command::Naming(NamingCommand::OverridePut {
             service: arbitrary_service_key(input),
-            endpoints: (0..input.number_below(4)).map(|_| endpoint(input)).collect(),
+            endpoints: (0..input.number_below(4)).map(|_| arbitrary_endpoint(input)).collect(),
             patch: OverridePatch {
-                weight: input.read_bool().then(|| weight(input)),
+                weight: input.read_bool().then(|| arbitrary_weight(input)),
                 enabled: input.read_bool().then(|| input.read_bool()),
                 until_ms: input.read_bool().then(|| i64::from(input.u16())),
-                over_ms: input.read_bool().then(|| i64::from(input.u16())),
+                if_expired_by_ms: input.read_bool().then(|| i64::from(input.u16())),
                 metadata: match input.number_below(4) {
                     0 => MetadataPatch::Keep,
-                    1 => MetadataPatch::Set(metadata(input)),
-                    2 => MetadataPatch::Merge(metadata(input)),
+                    1 => MetadataPatch::Set(arbitrary_metadata(input)),
+                    2 => MetadataPatch::Merge(arbitrary_metadata(input)),
                     _ => MetadataPatch::Remove(
                         (0..input.number_below(4))
                             .map(|_| input.read_string().into())
@@ -167,7 +167,7 @@ pub(super) fn command(kind: usize, input: &mut Input<'_>) -> Command {
                 .map(|_| {
                     (
                         arbitrary_service_key(input),
-                        endpoint(input),
+                        arbitrary_endpoint(input),
                         Index(input.number()),
                     )
                 })
@@ -185,15 +185,15 @@ fn arbitrary_service_key(input: &mut Input<'_>) -> ServiceKey {
     ServiceKey::new(&namespace, &group, &name)
 }
 
-fn endpoint(input: &mut Input<'_>) -> Endpoint {
+fn arbitrary_endpoint(input: &mut Input<'_>) -> Endpoint {
     Endpoint::new(&input.read_string(), input.u16(), &input.read_string())
 }
 
-fn weight(input: &mut Input<'_>) -> f64 {
+fn arbitrary_weight(input: &mut Input<'_>) -> f64 {
     f64::from_bits(input.u64())
 }
 
-fn metadata(input: &mut Input<'_>) -> Metadata {
+fn arbitrary_metadata(input: &mut Input<'_>) -> Metadata {
     (0..input.number_below(4))
         .map(|_| (input.read_string(), input.read_string()))
         .collect()
@@ -202,9 +202,9 @@ fn metadata(input: &mut Input<'_>) -> Metadata {
 fn arbitrary_service_metadata(input: &mut Input<'_>) -> ServiceMetadata {
     ServiceMetadata {
         ephemeral: input.read_bool(),
-        protect_threshold: weight(input),
+        protect_threshold: arbitrary_weight(input),
         selector: input.read_string().into(),
-        metadata: metadata(input),
+        metadata: arbitrary_metadata(input),
         awaits_instances: input.read_bool(),
     }
 }

@@ -7,9 +7,9 @@ use crate::data_dir::sample::SampleKind;
 const TABLE: &str = "state/keyspaces/1/tables/3";
 const CORRUPTION_LOG_LINE: &str = "12:00 ERROR the table 3 is damaged";
 
-fn running_attempt(served: ServedData, said: &str) -> StartAttempt {
-    let (end, said) = (ProcessOutcome::Runs, said.to_owned());
-    StartAttempt { served, end, said }
+fn running_attempt(served: ServedData, output: &str) -> StartAttempt {
+    let (end, output) = (ProcessOutcome::Running, output.to_owned());
+    StartAttempt { served, end, output }
 }
 
 fn serving_attempt() -> StartAttempt {
@@ -18,7 +18,7 @@ fn serving_attempt() -> StartAttempt {
 
 fn exited_attempt(output: &str) -> StartAttempt {
     StartAttempt {
-        end: ProcessOutcome::Ended(Some(1)),
+        end: ProcessOutcome::Exited(Some(1)),
         ..running_attempt(ServedData::Nothing("not connected".into()), output)
     }
 }
@@ -34,14 +34,14 @@ fn observation(starts: &[StartAttempt]) -> Observation {
 fn failing_syscall_case(call: &str) -> Case {
     let (call, path, number) = (call.to_owned(), None, 1);
     Case {
-        shape: SampleKind::Lone,
+        sample_kind: SampleKind::Lone,
         fault: Fault::Failing(SyscallSite { call, path, number }, INJECTED_ERRORS[0]),
     }
 }
 
-fn corruption_case(shape: SampleKind, damage: Corruption) -> Case {
+fn corruption_case(sample_kind: SampleKind, damage: Corruption) -> Case {
     let fault = Fault::Damage(damage, TABLE.into());
-    Case { shape, fault }
+    Case { sample_kind, fault }
 }
 
 #[track_caller]
@@ -70,19 +70,19 @@ fn wrong_response_panic_crash_and_hang_are_rejected() {
             exited_attempt("thread 'main' panicked at open.rs:1\ndamaged"),
             "panicked",
         ),
-        (ending(ProcessOutcome::Ended(None)), "crashed"),
+        (ending(ProcessOutcome::Exited(None)), "crashed"),
         (
-            ending(ProcessOutcome::Ended(Some(0))),
+            ending(ProcessOutcome::Exited(Some(0))),
             "exited with code 0 instead of running",
         ),
         (ending(ProcessOutcome::IgnoredSigterm), "hangs"),
-        (ending(ProcessOutcome::Runs), "neither serves requests nor exits"),
+        (ending(ProcessOutcome::Running), "neither serves requests nor exits"),
     ];
     for (start, reason) in wrong {
         for case in [
             failing_syscall_case("read"),
-            corruption_case(SampleKind::Lone, Corruption::Cut),
-            corruption_case(SampleKind::Member, Corruption::Cut),
+            corruption_case(SampleKind::Lone, Corruption::Truncated),
+            corruption_case(SampleKind::Member, Corruption::Truncated),
         ] {
             assert_rejected(&case, &observation(&[start.clone(), serving_attempt()]), reason);
         }
@@ -110,7 +110,7 @@ fn transient_fault_must_be_reported_and_leave_no_trace() {
     let partly = running_attempt(ServedData::Configs("500".into()), "");
     assert_rejected(&case, &observation(&[named.clone(), partly]), "next start");
     let with_aside = |name: &str| Observation {
-        aside: vec![name.to_owned()],
+        quarantined: vec![name.to_owned()],
         ..observation(&[named.clone(), serving_attempt()])
     };
     assert_rejected(&case, &with_aside("000001-state"), "aside/");
@@ -129,7 +129,7 @@ fn transient_fault_must_be_reported_and_leave_no_trace() {
 #[test]
 fn startup_error_must_name_stray_file_or_missing_permission() {
     let of = |fault| Case {
-        shape: SampleKind::Member,
+        sample_kind: SampleKind::Member,
         fault,
     };
     let (stray, unreadable) = (
@@ -158,14 +158,14 @@ fn startup_error_must_name_stray_file_or_missing_permission() {
 
 #[test]
 fn only_stray_file_may_be_quarantined() {
-    let (shape, fault) = (SampleKind::Lone, Fault::Stray("wal/.nfs1".into()));
-    let case = Case { shape, fault };
+    let (sample_kind, fault) = (SampleKind::Lone, Fault::Stray("wal/.nfs1".into()));
+    let case = Case { sample_kind, fault };
     let mut moved = observation(&[serving_attempt(), serving_attempt()]);
     moved.lost.push("wal/.nfs1".into());
     assert_rejected(&case, &moved, "was deleted");
-    moved.aside.push("000001-.nfs1".into());
+    moved.quarantined.push("000001-.nfs1".into());
     assert_accepted(&case, &moved);
-    moved.aside.push("000002-wal".into());
+    moved.quarantined.push("000002-wal".into());
     assert_rejected(&case, &moved, "000002-wal was quarantined in aside/");
 }
 
@@ -196,7 +196,7 @@ fn member_must_recover_without_crashing_peers() {
     wrong.damaged_table_stays = true;
     assert_rejected(&case, &wrong, "still has the corrupt table");
     let mut wrong = observation(&[serving_attempt()]);
-    wrong.others_ended.push(String::new());
+    wrong.exited_peers.push(String::new());
     assert_rejected(&case, &wrong, "another node");
 }
 
@@ -242,17 +242,17 @@ fn serving_single_node_must_report_remaining_corruption() {
     let mut merged = observation(&[serving_attempt(), serving_attempt()]);
     merged.lost.push(TABLE.into());
     assert_accepted(&case, &merged);
-    merged.aside.push("000001-state".into());
+    merged.quarantined.push("000001-state".into());
     assert_rejected(&case, &merged, "were deleted");
 }
 
 #[test]
 fn inspect_must_find_corrupt_table_and_delete_nothing() {
     let case = corruption_case(SampleKind::Lone, Corruption::Flipped);
-    let inspected = |output: &str, has_ended, lost: &[&str]| Observation {
+    let inspected = |output: &str, has_exited, lost: &[&str]| Observation {
         inspection: Some(Inspection {
-            has_ended,
-            said: output.to_owned(),
+            has_exited,
+            output: output.to_owned(),
             must_find: true,
             lost: lost.iter().map(PathBuf::from).collect(),
         }),

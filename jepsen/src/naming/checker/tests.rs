@@ -105,22 +105,22 @@ impl RecordBuilder {
 
 #[test]
 fn valid_registration_is_checked_and_passes() {
-    let made = RecordBuilder::new()
+    let created = RecordBuilder::new()
         .with_registration(1, ClientProtocol::Http, 1000)
         .with_heartbeats(1, 2000, 20_000)
         .with_registration_end(1, EndReason::Deregistered, 20_000)
         .with_lists(1, None, 0, 900)
         .with_lists(1, Some(1), 1100, 20_000)
         .with_lists(1, None, 20_100, 40_000);
-    made.assert_passes();
-    let findings = check(&made.0, 3);
-    assert!(findings.judged_present > 100 && findings.judged_absent > 100);
+    created.assert_passes();
+    let findings = check(&created.0, 3);
+    assert!(findings.presence_checks > 100 && findings.absence_checks > 100);
 }
 
 #[test]
 fn instance_vanishing_from_list_is_loss() {
-    let lost = |made: RecordBuilder| {
-        made.with_registration(1, ClientProtocol::Http, 1000)
+    let lost = |created: RecordBuilder| {
+        created.with_registration(1, ClientProtocol::Http, 1000)
             .with_heartbeats(1, 2000, 20_000)
             .with_lists(1, Some(1), 1100, 4000)
             .with_lists(1, None, 4000, 4100)
@@ -242,8 +242,8 @@ fn instance_must_stay_listed_if_its_node_died() {
 
 #[test]
 fn reappearing_deregistered_instance_is_violation() {
-    let ghost = |made: RecordBuilder| {
-        made.with_registration(1, ClientProtocol::Http, 1000)
+    let ghost = |created: RecordBuilder| {
+        created.with_registration(1, ClientProtocol::Http, 1000)
             .with_registration_end(1, EndReason::Deregistered, 2000)
             .with_outage(Outage::Cut(0, 2), 1900, 60_000)
             .with_lists(1, Some(1), 1100, 2000)
@@ -303,8 +303,8 @@ fn dead_instance_must_not_reappear_after_quiet_period() {
 
 #[test]
 fn instance_listed_past_removal_deadline_is_violation() {
-    let late = |made: RecordBuilder, to| {
-        made.with_registration(1, ClientProtocol::Grpc, 1000)
+    let late = |created: RecordBuilder, to| {
+        created.with_registration(1, ClientProtocol::Grpc, 1000)
             .with_registration_end(1, EndReason::Died, 2000)
             .with_lists(1, Some(1), 1100, to)
     };
@@ -343,9 +343,9 @@ fn instance_listed_past_removal_deadline_is_violation() {
 #[test]
 fn stamps_are_monotonic_and_increase_on_change() {
     let with = |stamps: [i64; 2], keepers: [u32; 2]| {
-        let mut made = RecordBuilder::new();
+        let mut created = RecordBuilder::new();
         for (at, (stamp, keeper)) in (0..).zip(stamps.into_iter().zip(keepers)) {
-            made.0.seen.push(ObservedList {
+            created.0.seen.push(ObservedList {
                 node: 0,
                 service: 0,
                 via: ListSource::List,
@@ -355,7 +355,7 @@ fn stamps_are_monotonic_and_increase_on_change() {
                 hosts: vec![(9, keeper, true)],
             });
         }
-        made
+        created
     };
     with([5, 5], [1, 1]).assert_passes();
     with([5, 6], [1, 2]).assert_passes();
@@ -380,9 +380,9 @@ fn pushes_are_monotonic_and_match_lists() {
         hosts: vec![(9, keeper, true)],
     };
     let with = |pushes: &[ObservedList]| {
-        let mut made = RecordBuilder::new();
-        made.0.seen.extend_from_slice(pushes);
-        made
+        let mut created = RecordBuilder::new();
+        created.0.seen.extend_from_slice(pushes);
+        created
     };
     with(&[push(1, 1, 5, 1), push(1, 2, 6, 2), push(2, 3, 5, 1)]).assert_passes();
     with(&[push(1, 1, 6, 2), push(1, 2, 5, 1)]).assert_fails("stamp");
@@ -391,9 +391,9 @@ fn pushes_are_monotonic_and_match_lists() {
 
 #[test]
 fn only_unavailable_nodes_may_fail_to_respond() {
-    let with = |made: RecordBuilder, wrong: Option<&str>| {
-        let mut made = made;
-        made.0.asked.push(RecordedRequest {
+    let with = |created: RecordBuilder, wrong: Option<&str>| {
+        let mut created = created;
+        created.0.asked.push(RecordedRequest {
             node: 1,
             what: RequestKind::Beat,
             way: ClientProtocol::Http,
@@ -401,7 +401,7 @@ fn only_unavailable_nodes_may_fail_to_respond() {
             answered: 6000 * MS,
             wrong: wrong.map(str::to_owned),
         });
-        made
+        created
     };
     let alone = || {
         RecordBuilder::new()
@@ -424,5 +424,5 @@ fn only_unavailable_nodes_may_fail_to_respond() {
     .assert_passes();
     let answered = with(alone(), None);
     answered.assert_passes();
-    assert_eq!(check(&answered.0, 3).alone.get(&RequestKind::Beat), Some(&1));
+    assert_eq!(check(&answered.0, 3).isolated_requests.get(&RequestKind::Beat), Some(&1));
 }

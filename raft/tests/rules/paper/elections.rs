@@ -10,7 +10,7 @@ fn leader_steps_down_on_higher_term() {
         2,
         5,
         Body::AppendReply(AppendReply::Rejected {
-            asked: Index(1),
+            previous_index: Index(1),
             hint: entry_id(0, 0),
         }),
     );

@@ -128,7 +128,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
 #[test]
 fn decreasing_terms_are_ignored() {
     let mut node = NodeUnderTest::new();
-    let before = Entry::seal(entry_id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
+    let before = Entry::with_checksum(entry_id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
     let data = Bytes::from_static(b"snapshot ");
     let piece = |term: u64| {
         Body::Snapshot(raft::SnapshotChunk {
@@ -148,7 +148,7 @@ fn decreasing_terms_are_ignored() {
     assert_eq!(node.status().base, Index(0), "committed in a term to come");
     node.receive_message(2, 5, piece(5));
     assert_eq!(node.status().base, Index(9));
-    let after = Entry::seal(entry_id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
+    let after = Entry::with_checksum(entry_id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
     node.receive_message(
         2,
         5,
@@ -217,7 +217,7 @@ fn entries_after_conflict_are_validated() {
         })
     };
     let command = |term, index, previous| {
-        Entry::seal(entry_id(term, index), EntryKind::Command, Bytes::new(), previous)
+        Entry::with_checksum(entry_id(term, index), EntryKind::Command, Bytes::new(), previous)
     };
     let first = command(2, 1, Checksum(0));
     let second = command(3, 2, first.checksum);
@@ -226,7 +226,7 @@ fn entries_after_conflict_are_validated() {
     node.take_sent();
     let other = command(3, 1, Checksum(0));
     let text = Bytes::from_static(b"not a membership");
-    let garbage = Entry::seal(entry_id(3, 2), EntryKind::Configuration, text, other.checksum);
+    let garbage = Entry::with_checksum(entry_id(3, 2), EntryKind::Configuration, text, other.checksum);
     let mut rotten = command(3, 2, other.checksum);
     rotten.payload = Bytes::from_static(b"not what was sealed");
     for second in [garbage, rotten] {
@@ -546,8 +546,8 @@ fn reads_fail_when_no_op_cannot_commit() {
     node.win_election();
     node.take_transcript();
     node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
-    let asker = Body::ReadIndex(vec![ReadId(8)]);
-    node.receive_message(3, 1, asker);
+    let requester = Body::ReadIndex(vec![ReadId(8)]);
+    node.receive_message(3, 1, requester);
     let mut reported = (Vec::new(), Vec::new());
     for _ in 0..100 {
         node.tick(1);
@@ -567,8 +567,8 @@ fn reads_fail_when_no_op_cannot_commit() {
     assert_eq!(node.status().role, RoleKind::Leader, "it is heard");
     assert_eq!(reported.0.len(), 1, "{reported:?}");
     assert!(reported.0[0].contains("refused"), "{reported:?}");
-    let refused = Err(Refusal::TermNotCommitted);
-    assert_eq!(reported.1, [(3, vec![ReadId(8)], refused)]);
+    let rejected = Err(Refusal::TermNotCommitted);
+    assert_eq!(reported.1, [(3, vec![ReadId(8)], rejected)]);
 }
 
 /// A snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not
@@ -604,7 +604,7 @@ fn corrupt_snapshot_is_transferred_again() {
     let nothing = Body::SnapshotReply(raft::SnapshotReply {
         last: meta.last,
         next_offset: 0,
-        asked: Some(5),
+        chunk_offset: Some(5),
         installed: None,
     });
     assert_eq!(node.take_sent(), [(2, nothing)]);

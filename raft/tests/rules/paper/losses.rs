@@ -161,7 +161,7 @@ fn match_index_is_reconfirmed_after_each_restart() {
         entry: entry_id(1, 2),
     };
     let reported = node.take_sent().into_iter().find_map(|(to, body)| match body {
-        Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.held),
+        Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.last_acknowledged),
         _ => None,
     });
     assert_eq!(reported, Some(Some(held)));
@@ -176,11 +176,11 @@ fn follower_missing_acknowledged_entry_becomes_suspect() {
         Body::Heartbeat(Heartbeat {
             commit: Index(0),
             round: 1,
-            held: Some(AcknowledgedEntry {
+            last_acknowledged: Some(AcknowledgedEntry {
                 incarnation: Incarnation(incarnation),
                 entry,
             }),
-            everywhere: Index(0),
+            min_match_index: Index(0),
         })
     };
     for (incarnation, entry, is_lost) in [
@@ -261,8 +261,8 @@ fn suspect_node_ignores_commit_index_in_heartbeats() {
     let heartbeat = Heartbeat {
         commit: Index(2),
         round: 1,
-        held: None,
-        everywhere: Index(0),
+        last_acknowledged: None,
+        min_match_index: Index(0),
     };
     node.receive_message(3, 2, Body::Heartbeat(heartbeat));
     assert_eq!(node.status().committed, Index(1));

@@ -68,7 +68,7 @@ fn membership_is_rolled_back_on_truncation() {
     let mut node = NodeUnderTest::new();
     let mut wider = voters(&[1, 2, 3]);
     wider.members.insert(NodeId(4), member(4));
-    let entry = Entry::seal(
+    let entry = Entry::with_checksum(
         entry_id(1, 1),
         EntryKind::Configuration,
         wider.encode(),

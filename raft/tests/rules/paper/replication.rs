@@ -60,7 +60,7 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
         (
             2,
             Body::AppendReply(AppendReply::Rejected {
-                asked: Index(asked),
+                previous_index: Index(asked),
                 hint,
             }),
         )
@@ -252,7 +252,7 @@ fn lost_append_is_detected_by_next_heartbeat() {
         2,
         1,
         Body::AppendReply(AppendReply::Rejected {
-            asked: Index(2),
+            previous_index: Index(2),
             hint: entry_id(1, 1),
         }),
     );
@@ -363,7 +363,7 @@ fn snapshot_keeps_matching_log_tail() {
     let reply = SnapshotReply {
         last: entry_id(1, 3),
         next_offset: 4,
-        asked: None,
+        chunk_offset: None,
         installed: Some(Index(3)),
     };
     assert_eq!(node.take_sent(), [(2, Body::SnapshotReply(reply))]);

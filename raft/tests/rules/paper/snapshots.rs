@@ -104,7 +104,7 @@ fn snapshot_install_steps_are_ordered() {
     let installed = SnapshotReply {
         last: entry_id(1, 9),
         next_offset: 9,
-        asked: None,
+        chunk_offset: None,
         installed: Some(Index(9)),
     };
     assert_eq!(node.take_sent().pop(), Some((2, Body::SnapshotReply(installed))));
@@ -182,10 +182,10 @@ fn oversized_log_is_compacted_despite_lagging_member() {
 /// A link that delivers snapshot chunks sequentially, each after a fixed number of ticks, and all other messages
 /// immediately, like the separate connections between real nodes.
 struct SlowLink {
-    ticks_per_piece: u32,
+    ticks_per_chunk: u32,
     waiting: VecDeque<(NodeId, Message)>,
     busy_for: u32,
-    pieces: u64,
+    chunks: u64,
     /// The receiver's responses do not identify the chunk, as in version 0.1.
     is_receiver_old: bool,
 }
@@ -194,7 +194,7 @@ impl SlowLink {
     fn tick(&mut self, cluster: &mut Cluster) {
         while let Some((_, to, mut message)) = cluster.network.pop_front() {
             if let (Body::SnapshotReply(reply), true) = (&mut message.body, self.is_receiver_old) {
-                reply.asked = None;
+                reply.chunk_offset = None;
             }
             if matches!(message.body, Body::Snapshot(_)) {
                 self.waiting.push_back((to, message));
@@ -207,11 +207,11 @@ impl SlowLink {
         while let Some((to, message)) = self.waiting.front() {
             let is_question = matches!(&message.body, Body::Snapshot(chunk) if chunk.data.is_empty());
             if !is_question {
-                if self.busy_for < self.ticks_per_piece {
+                if self.busy_for < self.ticks_per_chunk {
                     return;
                 }
                 self.busy_for = 0;
-                self.pieces += 1;
+                self.chunks += 1;
             }
             let to = to.0;
             let (_, message) = self.waiting.pop_front().expect("looked at");
@@ -222,7 +222,7 @@ impl SlowLink {
 
 /// Transfers a snapshot over a slow link. Returns the number of chunks in the snapshot and the number of chunks
 /// transmitted.
-fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
+fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64, u64) {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.crash(3);
@@ -234,10 +234,10 @@ fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64,
     force_compaction(&mut cluster, applied.0);
     cluster.restart(3, |_, _| {});
     let mut link = SlowLink {
-        ticks_per_piece,
+        ticks_per_chunk,
         waiting: VecDeque::new(),
         busy_for: 0,
-        pieces: 0,
+        chunks: 0,
         is_receiver_old,
     };
     let mut timeout = 100_000;
@@ -251,7 +251,7 @@ fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64,
     }
     let (meta, _) = cluster.node(1).disk.snapshot.as_ref().expect("one was made");
     let needed = meta.size_bytes.div_ceil(small_config().chunk_bytes_max as u64);
-    (needed, link.pieces)
+    (needed, link.chunks)
 }
 
 /// On a slow link, a chunk takes longer than an election timeout. It must not be retransmitted for that reason.
@@ -287,7 +287,7 @@ fn late_response_does_not_abort_snapshot_transfer() {
     }
     force_compaction(&mut leader.cluster, 41);
     let rejected = AppendReply::Rejected {
-        asked: Index(1),
+        previous_index: Index(1),
         hint: EntryId::default(),
     };
     leader.receive_message_from(restarted_sender(3), 1, Body::AppendReply(rejected));
@@ -298,7 +298,7 @@ fn late_response_does_not_abort_snapshot_transfer() {
         Body::SnapshotReply(SnapshotReply {
             last,
             next_offset,
-            asked: Some(asked),
+            chunk_offset: Some(asked),
             installed: None,
         })
     };

@@ -3,7 +3,7 @@
 
 use raft::Index;
 
-use super::super::machine::Machine;
+use super::super::machine::StateMachine;
 use super::state_machine_safety::History;
 use super::{CheckResult, Violation};
 
@@ -13,7 +13,7 @@ pub(crate) fn check(
     history: &History,
     reported: Index,
     member: raft::NodeId,
-    machine: &Machine,
+    machine: &StateMachine,
 ) -> CheckResult {
     let applied = machine.applied.id.index;
     if applied < reported || applied != history.last_index() {

@@ -8,18 +8,18 @@ use super::{CheckResult, Violation};
 
 /// The term, write token and commit index of one run of a process, which must never decrease.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Cursors {
+pub(crate) struct MonotonicCounters {
     term: Term,
     token: Token,
     commit: Index,
 }
 
-impl Cursors {
+impl MonotonicCounters {
     /// Initializes the tracked values at startup, with the term recovered from disk.
-    pub(crate) fn at_startup(term: Term) -> Cursors {
-        Cursors {
+    pub(crate) fn at_startup(term: Term) -> MonotonicCounters {
+        MonotonicCounters {
             term,
-            ..Cursors::default()
+            ..MonotonicCounters::default()
         }
     }
 

@@ -3,7 +3,7 @@
 
 use raft::{Entry, EntryId, Index, LogBase, Term};
 
-use super::super::machine::Machine;
+use super::super::machine::StateMachine;
 use super::{CheckResult, Violation};
 
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +36,7 @@ impl History {
     pub(crate) fn record_applied_entry(
         &mut self,
         entry: &Entry,
-        machine: &Machine,
+        machine: &StateMachine,
         term: Term,
     ) -> Result<bool, Violation> {
         let at = LogBase {
@@ -62,7 +62,7 @@ impl History {
     }
 
     /// Checks a state that a node has loaded from a snapshot or recovered from disk.
-    pub(crate) fn check_loaded_state(&self, machine: &Machine) -> CheckResult {
+    pub(crate) fn check_loaded_state(&self, machine: &StateMachine) -> CheckResult {
         if machine.applied.id == EntryId::default() {
             return Ok(());
         }
@@ -94,7 +94,7 @@ fn check_matches_first_application(first: CommittedEntry, at: LogBase, fingerpri
     Ok(())
 }
 
-fn fingerprint(machine: &Machine) -> u64 {
+fn fingerprint(machine: &StateMachine) -> u64 {
     machine.versions.iter().fold(machine.digest, |hash, version| {
         hash.rotate_left(11).wrapping_add(*version)
     })

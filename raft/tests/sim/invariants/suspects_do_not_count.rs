@@ -11,7 +11,7 @@ use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 /// Checks an outgoing message against the disk of its sender.
 pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckResult {
     let says = message.sender.suspicion;
-    if disk.mark.suspicion.is_some() && says.is_none() && !disk.is_raising {
+    if disk.mark.suspicion.is_some() && says.is_none() && !disk.is_raising_suspicion {
         let text = format!("a suspect hides it: {message:?}");
         return Err(Violation::new("suspects_do_not_count", text));
     }

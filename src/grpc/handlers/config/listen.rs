@@ -49,8 +49,8 @@ fn listen(call: Call) -> BoxFuture<'static, EncodedResponse> {
         };
         let id = request.request_id.clone();
         let changed = find_changed_configs(&call, &request).await;
-        let answer = changed.as_deref().map(render).map_err(Clone::clone);
-        EncodedResponse::from_result(answer, id)
+        let response = changed.as_deref().map(listen_response).map_err(Clone::clone);
+        EncodedResponse::from_result(response, id)
     })
 }
 
@@ -71,12 +71,12 @@ async fn find_changed_configs(
     }
     // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
     call.check_not_evacuated()?;
-    let rights = call.client_permissions();
-    if !rights.is_authenticated() {
+    let permissions = call.client_permissions();
+    if !permissions.is_authenticated() {
         admitted.clone()?;
     }
     let may_read =
-        |entry: &ListenedConfig| rights.satisfies_requirement(&config_read_requirement(&entry.key));
+        |entry: &ListenedConfig| permissions.satisfies_requirement(&config_read_requirement(&entry.key));
     let (allowed, withheld): (Vec<_>, Vec<_>) = entries?.into_iter().partition(may_read);
     let listening = ConfigListenerState::get_or_create(&call.client, &call.gateway, client_tag(call))
         .ok_or(Failure::unregistered())?;
@@ -113,7 +113,7 @@ fn parse_listened_config(context: &ListenContext<'_>) -> Result<ListenedConfig, 
 
 /// Builds the list of changed configs. The tenant must be present and spelled as in the request: SDKs use it
 /// as a cache key, and the Rust SDK cannot parse a response without it.
-fn render(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
+fn listen_response(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
     let changed = changed.iter().map(|entry| ChangedKey {
         group: entry.key.group().into(),
         data_id: entry.key.data_id().into(),
@@ -171,12 +171,12 @@ pub(in crate::grpc) fn trigger_reconnect(client: &Client) {
 pub(in crate::grpc) fn recheck_listener_permissions(
     client: &Client,
     gateway: &Gateway,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> PermissionReview {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return PermissionReview::default();
     };
-    let mut may_read = |key: &ConfigKey| rights.satisfies_requirement(&config_read_requirement(key));
+    let mut may_read = |key: &ConfigKey| permissions.satisfies_requirement(&config_read_requirement(key));
     gateway
         .services()
         .configs
@@ -218,7 +218,7 @@ struct ConfigListenerState {
 impl Drop for ConfigListenerState {
     fn drop(&mut self) {
         self.clients
-            .departures
+            .recent_disconnects
             .record(&self.ip, Vec::new(), self.watch.keys());
     }
 }
@@ -240,7 +240,7 @@ impl ConfigListenerState {
                 services: Arc::clone(&services),
             };
             let watched = Arc::clone(&watch);
-            gateway.stopping.spawn_while_running(async move {
+            gateway.stopping.spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
                     unresponsive = services.configs.run_notifier(&watched, &pusher) => {
@@ -271,8 +271,8 @@ impl ConfigPusher for ConfigStreamPusher {
     /// to a minute after a reconnect, and are notified of changes until then. A notification contains only the name of
     /// a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
-        let rights = ClientPermissions::for_client(Some(&self.services.access), &self.client);
-        !rights.is_authenticated() || rights.satisfies_requirement(&config_read_requirement(key))
+        let permissions = ClientPermissions::for_client(Some(&self.services.access), &self.client);
+        !permissions.is_authenticated() || permissions.satisfies_requirement(&config_read_requirement(key))
     }
 
     fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {

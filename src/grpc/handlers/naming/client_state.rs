@@ -42,7 +42,7 @@ impl Drop for NamingClientState {
     /// connection closes.
     fn drop(&mut self) {
         self.clients
-            .departures
+            .recent_disconnects
             .record(&self.ip, self.client.registered_services(), Vec::new());
         match &self.proxy {
             Some((proxied, address)) => self.client.on_proxy_disconnect(proxied, *address),
@@ -69,7 +69,7 @@ impl NamingClientState {
                 NamingStreamPusher(Arc::clone(client)),
             );
             let served = Arc::clone(&naming);
-            call.tasks().spawn_while_running(async move {
+            call.tasks().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
                     () = services.naming.subscribers.serve(&served, &pusher) => {}
@@ -122,8 +122,8 @@ impl NamingPusher for NamingStreamPusher {
             match asked.await {
                 // An error sent by the client also proves that it is alive.
                 Ok(()) | Err(PushError::Refused { .. }) => true,
-                Err(PushError::Busy | PushError::Gone) => false,
-                Err(PushError::Late) => {
+                Err(PushError::Busy | PushError::Disconnected) => false,
+                Err(PushError::TimedOut) => {
                     tracing::info!(id = %client.id, "closed the connection of an unresponsive client that another node reported as disconnected");
                     client.close();
                     false

@@ -69,15 +69,15 @@ async fn build_service_response<R: ServiceRequest>(call: &Call, request: &R) -> 
     let id = request.id();
     let failure = match request.service_json(call).await {
         Ok(json) => {
-            let answer = <R::Response<'_>>::ok().with_request_id(id);
-            return call.response_with_field(&answer, SERVICE_INFO, &json);
+            let response = <R::Response<'_>>::ok().with_request_id(id);
+            return call.response_with_field(&response, SERVICE_INFO, &json);
         }
         Err(failure) => failure,
     };
     let is_temporary = failure.is_temporary();
     let frame = match failure.into_response::<R::Response<'_>>() {
-        Ok(answer) => nacos::frame_with_rendered_field(
-            &answer.with_request_id(id),
+        Ok(response) => nacos::frame_with_rendered_field(
+            &response.with_request_id(id),
             SERVICE_INFO,
             &request
                 .requested_service()
@@ -108,7 +108,7 @@ impl ServiceRequest for ServiceQueryRequest<'_> {
         let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name)?;
         let filter = parse_cluster_filter(&self.cluster, self.healthy_only)?;
         ensure_service_ready(call, &key).await?;
-        list(call, &key, &filter).await
+        current_instance_list(call, &key, &filter).await
     }
 }
 
@@ -132,12 +132,12 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         let admitted = guard::authorize_request(call, self).await;
         let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name);
         let filter = parse_cluster_filter(&self.clusters, false);
-        if let (Err(refused), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
+        if let (Err(rejected), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
             return withhold_subscription(call, self, key, filter)
                 .then(|| {
                     Bytes::from(self.requested_service().json_without_hosts(response_format(call))).into()
                 })
-                .ok_or_else(|| refused.clone());
+                .ok_or_else(|| rejected.clone());
         }
         admitted?;
         let (key, filter) = (key?, filter?);
@@ -163,7 +163,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         if let Some(connected) = call.client.find_extension::<NamingClientState>() {
             connected.client.unsubscribe(&key);
         }
-        list(call, &key, &filter).await
+        current_instance_list(call, &key, &filter).await
     }
 }
 
@@ -172,7 +172,7 @@ fn response_format(call: &Call) -> ResponseFormat {
 }
 
 /// The current instance list of a service.
-async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
+async fn current_instance_list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
     let json = call
         .services()
         .naming

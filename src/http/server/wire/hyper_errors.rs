@@ -19,10 +19,10 @@ pub(super) fn add_error_explanation(written: &[u8]) -> Option<Vec<u8>> {
         }
     };
     let line = head.lines().next()?;
-    let answer = format!(
+    let response = format!(
         "{line}\r\ncontent-type: text/plain;charset=UTF-8\r\nx-content-type-options: nosniff\r\ncontent-length: {}\r\n\
          connection: close\r\n\r\n{sentence}",
         sentence.len()
     );
-    Some(answer.into_bytes())
+    Some(response.into_bytes())
 }

@@ -52,7 +52,7 @@ async fn ordinary_requests_pass_unchanged() {
         exchange.begin_request();
         assert_eq!(exchange.take_long_query(), None);
         exchange.end_request(Some(0), clock::now());
-        assert!(exchange.in_step.load(Relaxed));
+        assert!(exchange.is_at_request_boundary.load(Relaxed));
     }
 }
 
@@ -69,7 +69,7 @@ async fn query_of_long_post_is_stored_separately() {
     };
     assert_eq!(query.len(), "content=".len() + length);
     exchange.end_request(Some(0), clock::now());
-    assert!(exchange.in_step.load(Relaxed), "the next one is rescued too");
+    assert!(exchange.is_at_request_boundary.load(Relaxed), "the next one is rescued too");
 }
 
 #[tokio::test]
@@ -90,9 +90,9 @@ async fn oversized_line_is_rejected_with_readable_reason() {
     let (mut client, mut wire, exchange) = connected_adapter();
     let sender = tokio::task::spawn(async move {
         drop(client.write_all(&long_post(LONG_LINE_BYTES_MAX + 1)).await);
-        let mut answer = String::new();
-        client.read_to_string(&mut answer).await.unwrap();
-        answer
+        let mut response = String::new();
+        client.read_to_string(&mut response).await.unwrap();
+        response
     });
     assert_eq!(read_until_end_of_head(&mut wire).await, PLACEHOLDER_REQUEST);
     exchange.begin_request();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::{Change, EntryId, Member, NodeId, Refusal};
 
-use super::{AttachedRaftCore, Peers};
+use super::{AttachedRaftCore, PeerHandler};
 use engine::clock;
 use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
@@ -21,7 +21,7 @@ const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
 /// requested again.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Peers {
+impl PeerHandler {
     pub(super) async fn transfer_leadership(&self, handle: &Handle, to: Option<NodeId>) -> CallReply {
         let status = handle.status();
         if status.leads() && to == Some(status.identity.id) {
@@ -29,7 +29,7 @@ impl Peers {
         }
         match handle.transfer(to, clock::now() + LEADER_TRANSFER_TIMEOUT).await {
             Ok(()) => self.membership_changed_reply(handle, None),
-            Err(refusal) => rejection_reply(handle, refusal),
+            Err(rejection) => rejection_reply(handle, rejection),
         }
     }
 
@@ -110,7 +110,7 @@ impl Peers {
         }
         let at = match handle.change(change.clone()).await {
             Ok(at) => at,
-            Err(refusal) => return rejection_reply(handle, refusal),
+            Err(rejection) => return rejection_reply(handle, rejection),
         };
         let applied = handle.wait_applied(at.index, clock::now() + CHANGE_TIMEOUT).await;
         let obstacle = match applied {
@@ -146,7 +146,7 @@ impl Peers {
 impl AttachedRaftCore {
     /// A joining node gets all password hashes and the secret that signs tokens. A standalone node that has
     /// such secrets but no cluster token therefore rejects joins.
-    pub(super) fn secrets_rejection(&self, member: &Member) -> Option<String> {
+    pub(super) fn missing_token_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
@@ -215,25 +215,25 @@ fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
     ))
 }
 
-fn rejection_reply(handle: &Handle, refusal: Refusal) -> CallReply {
-    match refusal {
+fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
+    match rejection {
         Refusal::NotLeader(_) | Refusal::NoLeader => not_leader_reply(&handle.status()),
         Refusal::ChangeInProgress
         | Refusal::TermNotCommitted
         | Refusal::Transferring
         | Refusal::Overloaded => {
-            CallReply::rejection(CallRejectionReason::Unavailable, format!("{refusal}: try again"))
+            CallReply::rejection(CallRejectionReason::Unavailable, format!("{rejection}: try again"))
         }
         _ => CallReply::rejection(
-            CallRejectionReason::Core(refusal),
-            format!("{refusal}{}", rejection_advice(refusal)),
+            CallRejectionReason::Core(rejection),
+            format!("{rejection}{}", rejection_advice(rejection)),
         ),
     }
 }
 
 /// Advice for the operator after a permanent rejection.
-fn rejection_advice(refusal: Refusal) -> &'static str {
-    match refusal {
+fn rejection_advice(rejection: Refusal) -> &'static str {
+    match rejection {
         Refusal::LastVoter => ": to shut down the cluster, stop the node",
         Refusal::CannotLead(_) => {
             " (no other voter responds, or it is a learner, may have lost data, is low on disk space or is far \

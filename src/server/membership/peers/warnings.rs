@@ -19,16 +19,16 @@ const WARNINGS_MAX: usize = 64;
 
 /// The active warnings about other nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Warnings {
-    of_nodes: Mutex<BTreeMap<NodeId, Warning>>,
+pub(crate) struct PeerWarnings {
+    by_node: Mutex<BTreeMap<NodeId, Warning>>,
     /// Set while the settings name nodes of another cluster; see [`crate::server::membership::cluster_mismatch`].
-    misled: Mutex<Option<String>>,
+    cluster_mismatch: Mutex<Option<String>>,
 }
 
 /// A warning about another node.
 #[derive(Debug)]
 struct Warning {
-    sentence: String,
+    message: String,
     /// Time of the latest occurrence.
     seen: Instant,
     /// The warning ends when the node has connected with a higher boot number (the count of process starts) than this
@@ -36,24 +36,24 @@ struct Warning {
     until_after: Option<Boot>,
 }
 
-impl Warnings {
+impl PeerWarnings {
     /// Sets or clears the warning that the settings name nodes of another cluster.
     pub(crate) fn set_cluster_mismatch(&self, sentence: Option<String>) {
-        *self.misled.lock().unwrap_or_else(PoisonError::into_inner) = sentence;
+        *self.cluster_mismatch.lock().unwrap_or_else(PoisonError::into_inner) = sentence;
     }
 
     /// Adds or renews a warning about a rejected node.
-    pub(super) fn add(&self, node: NodeId, sentence: String, why: &HandshakeRejection) {
-        let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(super) fn add(&self, node: NodeId, message: String, reason: &HandshakeRejection) {
+        let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
         warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
         if warnings.len() < WARNINGS_MAX || warnings.contains_key(&node) {
-            let until_after = match why {
-                HandshakeRejection::OldCopy { seen, .. } => Some(*seen),
+            let until_after = match reason {
+                HandshakeRejection::StaleDataDirectory { seen, .. } => Some(*seen),
                 _ => None,
             };
             let warning = Warning {
-                sentence,
+                message,
                 seen: now,
                 until_after,
             };
@@ -63,20 +63,20 @@ impl Warnings {
 
     /// The messages of all current warnings.
     pub(super) fn all(&self) -> Vec<String> {
-        let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
         warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
-        let misled = self.misled.lock().unwrap_or_else(PoisonError::into_inner);
-        let of_nodes = warnings.values().map(|warning| &warning.sentence);
+        let misled = self.cluster_mismatch.lock().unwrap_or_else(PoisonError::into_inner);
+        let of_nodes = warnings.values().map(|warning| &warning.message);
         of_nodes.chain(misled.iter()).cloned().collect()
     }
 
     /// Records that a node has connected with this boot number. If it ran on a stale copy of its data directory, it has
     /// now restarted, and the warning about its previous boot no longer applies.
     pub(super) fn record_boot(&self, node: NodeId, boot: Boot) {
-        let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
-        let refused = warnings.get(&node).and_then(|warning| warning.until_after);
-        if refused.is_some_and(|seen| boot > seen) {
+        let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
+        let rejected = warnings.get(&node).and_then(|warning| warning.until_after);
+        if rejected.is_some_and(|seen| boot > seen) {
             warnings.remove(&node);
         }
     }

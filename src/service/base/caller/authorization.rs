@@ -49,14 +49,14 @@ pub struct Authorization {
 }
 
 impl Authorization {
-    /// Checks that `who` may still write `command` under the access data `now`.
+    /// Checks that `identity` may still write `command` under the access data `now`.
     ///
     /// # Errors
     /// `Denied` if the login or the permission was revoked. `Unavailable` if the caller has lost a permission, and only
     /// a new request can determine whether the command needs it.
     pub(in crate::service) fn recheck_write(
         &self,
-        who: &Identity,
+        identity: &Identity,
         command: &Command,
         now: &Directory,
     ) -> Result<()> {
@@ -64,13 +64,13 @@ impl Authorization {
         if now.revision() == checked.revision() || !self.requirement.is_required(now) {
             return Ok(());
         }
-        self.recheck_login(who, now)?;
+        self.recheck_login(identity, now)?;
         let (before, after) = (
             Permissions {
-                who,
+                identity,
                 directory: checked,
             },
-            Permissions { who, directory: now },
+            Permissions { identity, directory: now },
         );
         if after.is_administrator() || (self.requirement.is_required(checked) && after.is_superset(&before)) {
             return Ok(());
@@ -89,10 +89,10 @@ impl Authorization {
 
     fn recheck_login(&self, who: &Identity, now: &Directory) -> std::result::Result<(), AccessDenied> {
         match who {
-            Identity::Server | Identity::Machine | Identity::Follower => Ok(()),
-            Identity::Nobody => Err(AccessDenied::NoUser),
-            Identity::Program(program) if program.is_locked(now) => Err(AccessDenied::Locked),
-            Identity::Program(_) => Ok(()),
+            Identity::Server | Identity::LocalCli | Identity::RegistrySync => Ok(()),
+            Identity::Anonymous => Err(AccessDenied::NoUser),
+            Identity::OidcClient(program) if program.is_locked(now) => Err(AccessDenied::Locked),
+            Identity::OidcClient(_) => Ok(()),
             Identity::Token(name) => match (
                 self.directory.token_by_user_name(name),
                 now.token_by_user_name(name),
@@ -121,13 +121,13 @@ impl Authorization {
 
 /// The permissions of a caller under one revision of the access data.
 struct Permissions<'a> {
-    who: &'a Identity,
+    identity: &'a Identity,
     directory: &'a Directory,
 }
 
 impl Permissions<'_> {
     fn roles(&self) -> impl Iterator<Item = &str> {
-        self.who.roles(self.directory)
+        self.identity.roles(self.directory)
     }
 
     fn is_administrator(&self) -> bool {
@@ -321,7 +321,7 @@ mod tests {
         };
         let confirm = |edit| {
             authorization.recheck_write(
-                &Identity::Nobody,
+                &Identity::Anonymous,
                 &publish_command(),
                 &apply_edits(&Directory::default(), [edit]),
             )

@@ -42,19 +42,19 @@ pub(crate) struct Observation {
 
 /// Turns observations into a [`Staleness`].
 #[derive(Debug, Default)]
-pub(crate) struct Detector {
+pub(crate) struct StalenessDetector {
     staleness: Staleness,
     /// Applied index of the previous observation.
     applied: Index,
     /// Index that a peer had when this node was last stuck. The node is current again when it has applied it.
     target: Index,
-    stuck: Streak,
-    leaderless: Streak,
+    stuck: ConditionStreak,
+    leaderless: ConditionStreak,
     /// Consecutive observations without a leader and without an up-to-date peer.
-    abandoned: Streak,
+    abandoned: ConditionStreak,
 }
 
-impl Detector {
+impl StalenessDetector {
     /// Processes the observation of a round.
     pub(crate) fn observe(&mut self, now: Instant, seen: Observation) -> Staleness {
         let ahead = seen
@@ -62,7 +62,7 @@ impl Detector {
             .map(|(_, index)| index)
             .filter(|index| *index > seen.applied);
         if std::mem::replace(&mut self.applied, seen.applied) != seen.applied {
-            self.stuck = Streak::default();
+            self.stuck = ConditionStreak::default();
         }
         let is_stuck = self.stuck.record_and_check_duration(now, ahead.is_some());
         let is_leaderless = self.leaderless.record_and_check_duration(now, !seen.has_leader);
@@ -88,9 +88,9 @@ impl Detector {
 
 /// Consecutive observations of a condition: the time of the first one, and their number.
 #[derive(Debug, Default)]
-struct Streak(Option<(Instant, u32)>);
+struct ConditionStreak(Option<(Instant, u32)>);
 
-impl Streak {
+impl ConditionStreak {
     /// Records an observation. Returns whether the condition has lasted long enough.
     fn record_and_check_duration(&mut self, now: Instant, holds: bool) -> bool {
         let (since, count) = self.0.unwrap_or((now, 0));
@@ -105,14 +105,14 @@ mod tests {
     use super::*;
 
     struct Node {
-        detector: Detector,
+        detector: StalenessDetector,
         now: Instant,
     }
 
     impl Node {
         fn new() -> Node {
             Node {
-                detector: Detector::default(),
+                detector: StalenessDetector::default(),
                 now: engine::clock::now(),
             }
         }

@@ -24,7 +24,7 @@ fn admission_with_limits(requests: u32, writes: u32) -> Admission {
     admission
 }
 
-fn pending_request(is_write: bool, lifeline: Option<ExemptRequest>) -> PendingRequest<'static> {
+fn pending_request(is_write: bool, exemption: Option<ExemptRequest>) -> PendingRequest<'static> {
     let client = Client {
         address: ADDRESS,
         connection: None,
@@ -36,9 +36,9 @@ fn pending_request(is_write: bool, lifeline: Option<ExemptRequest>) -> PendingRe
             is_administrator: false,
             is_write,
         },
-        lifeline,
+        exemption,
         bytes: 0,
-        tally: ClientCounterKey::default(),
+        counter_key: ClientCounterKey::default(),
     }
 }
 
@@ -47,17 +47,17 @@ fn pending_request(is_write: bool, lifeline: Option<ExemptRequest>) -> PendingRe
 /// request may overtake reads. Nothing starts while a delayed write is in progress, and no exempt request is rejected.
 #[tokio::test(start_paused = true)]
 async fn order_is_preserved_and_waits_are_bounded() {
-    let (mut delayed, mut refused) = (0, 0);
+    let (mut delayed, mut rejected) = (0, 0);
     for seed in 0..30 {
-        let mut dice = StdRng::seed_from_u64(seed);
-        let admission = admission_with_limits(dice.random_range(1..20), dice.random_range(0..5));
+        let mut rng = StdRng::seed_from_u64(seed);
+        let admission = admission_with_limits(rng.random_range(1..20), rng.random_range(0..5));
         let (slot, started) = (admission.connection_slot(ADDRESS), RefCell::new(Vec::new()));
         let (admission, slot, started, writing) = (&admission, &slot, &started, &AtomicBool::new(false));
         let mut at_ms = 0;
         let requests = (0..300).map(|number| {
-            at_ms += dice.random_range(1..20);
-            let (at_ms, kind) = (at_ms, dice.random_range(0..10));
-            let arrival = pending_request(kind < 4, (kind == 0).then_some(ExemptRequest::Upkeep));
+            at_ms += rng.random_range(1..20);
+            let (at_ms, kind) = (at_ms, rng.random_range(0..10));
+            let arrival = pending_request(kind < 4, (kind == 0).then_some(ExemptRequest::Lifecycle));
             async move {
                 sleep(Duration::from_millis(at_ms)).await;
                 if number == 150 + seed * 10 {
@@ -70,21 +70,21 @@ async fn order_is_preserved_and_waits_are_bounded() {
                     "seed {seed}"
                 );
                 let Ok(turn) = turn else {
-                    assert!(arrival.lifeline.is_none(), "seed {seed}");
+                    assert!(arrival.exemption.is_none(), "seed {seed}");
                     return None;
                 };
                 assert!(!writing.load(Relaxed), "seed {seed}");
                 started.borrow_mut().push((number, kind));
-                if turn.lasts {
+                if turn.is_held_until_done {
                     writing.store(true, Relaxed);
                     sleep(Duration::from_millis(7)).await;
                     writing.store(false, Relaxed);
                 }
-                Some(turn.waited)
+                Some(turn.queue_time)
             }
         });
         let waits = join_all(requests).await;
-        refused += waits.iter().filter(|wait| wait.is_none()).count();
+        rejected += waits.iter().filter(|wait| wait.is_none()).count();
         delayed += waits.iter().flatten().filter(|wait| !wait.is_zero()).count();
         let is_sorted = |kinds: std::ops::Range<u32>| {
             let started = started.borrow();
@@ -94,9 +94,9 @@ async fn order_is_preserved_and_waits_are_bounded() {
                 .is_sorted()
         };
         assert!(is_sorted(0..4) && is_sorted(1..10), "seed {seed}");
-        assert!(!slot.is_busy() && admission.waiting_bytes.load(Relaxed) == 0);
+        assert!(!slot.has_queued_requests() && admission.waiting_bytes.load(Relaxed) == 0);
     }
-    assert!(delayed > 500 && refused > 500, "{delayed} and {refused}");
+    assert!(delayed > 500 && rejected > 500, "{delayed} and {rejected}");
 }
 
 #[tokio::test(start_paused = true)]

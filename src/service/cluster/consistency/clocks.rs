@@ -16,24 +16,24 @@ const CONFIRMATION_ROUNDS: u32 = 5;
 
 /// Clock offset of a peer relative to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Offset {
+pub(super) struct ClockOffset {
     /// The member's time minus the local time, in milliseconds.
     ms: i64,
     /// Maximum error, in milliseconds.
     error_ms: i64,
 }
 
-impl Offset {
+impl ClockOffset {
     /// Estimates a peer's clock offset. The peer's time `theirs` was read between `asked` and `answered`, all
     /// as Unix time in milliseconds. `None` if the peer reported no time.
-    pub(super) fn measure(theirs: i64, asked: i64, answered: i64) -> Option<Offset> {
+    pub(super) fn measure(theirs: i64, asked: i64, answered: i64) -> Option<ClockOffset> {
         let error_ms = answered
             .checked_sub(asked)
             .filter(|took| *took >= 0)?
             .div_euclid(2)
             + 1;
         let ms = theirs.checked_sub(asked.checked_add(error_ms)?)?;
-        (theirs > 0).then_some(Offset { ms, error_ms })
+        (theirs > 0).then_some(ClockOffset { ms, error_ms })
     }
 
     fn is_skewed(self) -> bool {
@@ -43,11 +43,11 @@ impl Offset {
 
 /// Members whose clocks differ from that of this node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClockSkewTracker(BTreeMap<NodeId, (u32, Offset)>);
+pub(super) struct ClockSkewTracker(BTreeMap<NodeId, (u32, ClockOffset)>);
 
 impl ClockSkewTracker {
     /// Records the offsets of one round. Members that did not respond are removed.
-    pub(super) fn record_round(&mut self, offsets: impl IntoIterator<Item = (NodeId, Offset)>) {
+    pub(super) fn record_round(&mut self, offsets: impl IntoIterator<Item = (NodeId, ClockOffset)>) {
         let wrong = offsets.into_iter().filter(|(_, offset)| offset.is_skewed());
         let wrong = wrong.map(|(node, offset)| {
             let rounds = self.0.get(&node).map_or(0, |(rounds, _)| *rounds);
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn persistent_skew_is_reported_but_slow_response_is_not() {
         let mut clocks = ClockSkewTracker::default();
-        let offset = |theirs| Offset::measure(theirs, 100_000, 100_010).expect("an offset");
+        let offset = |theirs| ClockOffset::measure(theirs, 100_000, 100_010).expect("an offset");
         let round =
             |clocks: &mut ClockSkewTracker, theirs: i64| clocks.record_round([(NodeId(2), offset(theirs))]);
         for _ in 1..CONFIRMATION_ROUNDS {
@@ -100,20 +100,20 @@ mod tests {
         round(&mut clocks, 100_900);
         assert!(clocks.warnings(NodeId(1)).is_empty());
         // The response took 3 s, so the time may have been read at any point in that interval.
-        let slow = Offset::measure(102_400, 100_000, 103_000).expect("an offset");
+        let slow = ClockOffset::measure(102_400, 100_000, 103_000).expect("an offset");
         assert!(!slow.is_skewed(), "{slow:?}");
     }
 
     #[test]
     fn missing_and_impossible_times_are_ignored() {
-        assert_eq!(Offset::measure(0, 100_000, 100_001), None, "an older version");
+        assert_eq!(ClockOffset::measure(0, 100_000, 100_001), None, "an older version");
         assert_eq!(
-            Offset::measure(100_000, 100_001, 100_000),
+            ClockOffset::measure(100_000, 100_001, 100_000),
             None,
             "the clock here was set back"
         );
-        assert_eq!(Offset::measure(i64::MIN, 100_000, 100_001), None);
-        let far = Offset::measure(i64::MAX, 0, 0).expect("an offset");
+        assert_eq!(ClockOffset::measure(i64::MIN, 100_000, 100_001), None);
+        let far = ClockOffset::measure(i64::MAX, 0, 0).expect("an offset");
         assert!(far.is_skewed());
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct MemberDigests {
     /// Identifies the member's current process run. Entries that it reported before a restart may have been lost.
     pub(super) boot: Boot,
     /// Version of the digest algorithm. Only digests of the same version can be compared.
-    pub(super) definition: u32,
+    pub(super) digest_version: u32,
     /// Digests of the state by log entry.
     pub(super) points: BTreeMap<Index, DigestPoint>,
 }
@@ -34,12 +34,12 @@ struct MemberPair {
     incarnations: [Incarnation; 2],
     boots: [Boot; 2],
     /// The last log entry after which both members had the same state; 0 if there is none.
-    equal: Index,
-    difference: Option<Difference>,
+    last_equal_index: Index,
+    difference: Option<StateMismatch>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Difference {
+struct StateMismatch {
     /// The first log entry after which the two members are known to differ.
     since: Index,
     /// The members count as equal again if they agree at this log entry or a later one. 0 once either of them was
@@ -75,7 +75,7 @@ impl Comparison {
                     let pair = self.0.entry((*first, *second)).or_insert_with(|| MemberPair {
                         incarnations: [of_first, of_second],
                         boots: [one.boot, other.boot],
-                        equal: Index(0),
+                        last_equal_index: Index(0),
                         difference: None,
                     });
                     compared |= pair.compare(one, other);
@@ -133,7 +133,7 @@ impl Comparison {
 
     fn members_agree(&self, one: NodeId, other: NodeId) -> bool {
         self.pair(one, other)
-            .is_some_and(|pair| pair.equal > Index(0) && pair.difference.is_none())
+            .is_some_and(|pair| pair.last_equal_index > Index(0) && pair.difference.is_none())
     }
 
     fn pair(&self, one: NodeId, other: NodeId) -> Option<&MemberPair> {
@@ -152,14 +152,14 @@ impl Comparison {
             from: from.to_vec(),
             from_majority,
             since: since.min().unwrap_or_default(),
-            equal: pairs.iter().map(|pair| pair.equal).max().unwrap_or_default(),
+            last_equal_index: pairs.iter().map(|pair| pair.last_equal_index).max().unwrap_or_default(),
         }
     }
 }
 
 impl MemberPair {
     /// The difference, once enough rounds have found it.
-    fn confirmed_difference(&self) -> Option<&Difference> {
+    fn confirmed_difference(&self) -> Option<&StateMismatch> {
         self.difference
             .as_ref()
             .filter(|found| found.rounds >= CONFIRMATION_ROUNDS)
@@ -174,7 +174,7 @@ impl MemberPair {
                 difference.newest = Index(0);
             }
         }
-        let same_definition = one.definition == other.definition;
+        let same_definition = one.digest_version == other.digest_version;
         let common: Vec<(Index, bool)> = one
             .points
             .values()
@@ -200,7 +200,7 @@ impl MemberPair {
                 .is_none_or(|difference| newest >= difference.newest)
             {
                 self.difference = None;
-                self.equal = self.equal.max(newest);
+                self.last_equal_index = self.last_equal_index.max(newest);
             }
             return true;
         }
@@ -210,12 +210,12 @@ impl MemberPair {
             .iter()
             .find(|(index, _)| equal.is_none_or(|equal| *index > equal));
         let first = first.map_or(newest, |(index, _)| *index);
-        self.equal = match equal {
+        self.last_equal_index = match equal {
             Some(equal) => equal,
-            None if self.equal < first => self.equal,
+            None if self.last_equal_index < first => self.last_equal_index,
             None => Index(0),
         };
-        let found = self.difference.get_or_insert(Difference {
+        let found = self.difference.get_or_insert(StateMismatch {
             since: first,
             newest,
             rounds: 0,
@@ -232,7 +232,7 @@ impl MemberPair {
 /// have long discarded, so that it cannot be compared.
 ///
 /// If the leader has applied a different entry at that index, a majority agrees with the leader.
-pub(super) fn add_conflict(
+pub(super) fn add_log_conflict(
     found: &mut Vec<Divergence>,
     node: NodeId,
     conflict: Conflict,
@@ -251,7 +251,7 @@ pub(super) fn add_conflict(
         from: vec![conflict.leader],
         from_majority,
         since: conflict.index,
-        equal: Index(0),
+        last_equal_index: Index(0),
     });
 }
 

@@ -8,7 +8,7 @@ use raft::Index;
 use tokio::sync::watch;
 
 use super::*;
-use domain::config::{GrayVersions, Versions};
+use domain::config::{GrayVersions, ConfigVersionMd5s};
 use domain::model::NamespaceId;
 use domain::state::Event;
 use engine::capacity::{Capacity, WATCH_BYTES_MIN, WatchKind};
@@ -26,13 +26,13 @@ pub(in crate::service) struct ScriptedNode {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
     pub(in crate::service) capacity: Arc<Capacity>,
-    pub(in crate::service) freshness: crate::service::base::freshness::ReadIndexBatcher,
+    pub(in crate::service) read_index: crate::service::base::freshness::ReadIndexBatcher,
     /// True while there is a responsive leader.
     pub(in crate::service) leader: watch::Sender<bool>,
     /// Changes that the node applies before a round ends, because it lags behind.
     pub(in crate::service) lag: Mutex<Vec<(&'static str, &'static str)>>,
     /// A change that is applied immediately after the next read of the state.
-    pub(in crate::service) after_next_look: Mutex<Option<(&'static str, &'static str)>>,
+    pub(in crate::service) after_next_read: Mutex<Option<(&'static str, &'static str)>>,
     pub(in crate::service) rounds: Mutex<usize>,
 }
 
@@ -44,17 +44,17 @@ impl ScriptedNode {
             state: Mutex::new(state.collect()),
             push: ConfigPush::new(Arc::clone(&capacity)),
             capacity,
-            freshness: Default::default(),
+            read_index: Default::default(),
             leader: watch::Sender::new(true),
             lag: Mutex::default(),
-            after_next_look: Mutex::default(),
+            after_next_read: Mutex::default(),
             rounds: Mutex::default(),
         })
     }
 
     /// Applies a publish: first readers see it, then waiting clients are notified.
     pub(in crate::service) fn publish(&self, name: &str, content: &str) {
-        let versions = |formal| Versions {
+        let versions = |formal| ConfigVersionMd5s {
             formal,
             grays: GrayVersions::default(),
         };
@@ -114,21 +114,21 @@ impl ScriptedNode {
 impl ConfigStateSource for ScriptedNode {
     fn md5(&self, key: &ConfigKey, _client: &Client<'_>) -> Option<Md5> {
         let seen = self.state.lock().unwrap().get(key).copied();
-        if let Some((name, content)) = self.after_next_look.lock().unwrap().take() {
+        if let Some((name, content)) = self.after_next_read.lock().unwrap().take() {
             self.publish(name, content);
         }
         seen
     }
 
     fn moment(&self) -> ReadPoint {
-        self.freshness.now()
+        self.read_index.read_point()
     }
 
     async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
         let round = |ends| async move {
             let mut leader = self.leader.subscribe();
-            let answers = tokio::time::timeout_at(ends, leader.wait_for(|leader| *leader));
-            answers
+            let responses = tokio::time::timeout_at(ends, leader.wait_for(|leader| *leader));
+            responses
                 .await
                 .map_err(|_| ReadError::NoLeader)?
                 .expect("the sender lives");
@@ -139,7 +139,7 @@ impl ConfigStateSource for ScriptedNode {
             }
             Ok(())
         };
-        self.freshness.wait_for_read_index(since, deadline, round).await
+        self.read_index.wait_for_read_index(since, deadline, round).await
     }
 }
 
@@ -148,7 +148,7 @@ fn listen_request(listened: &[(&str, &str)]) -> ListenRequest {
     let entries = listened.iter().map(|(name, content)| ListenedConfig {
         key: key(name),
         seen: if content.is_empty() {
-            ClientConfigVersion::Nothing
+            ClientConfigVersion::Absent
         } else {
             ClientConfigVersion::Md5(md5(content))
         },
@@ -200,7 +200,7 @@ async fn only_changed_config_is_reported() {
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_is_not_lost() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    *node.after_next_look.lock().unwrap() = Some(("a", "2"));
+    *node.after_next_read.lock().unwrap() = Some(("a", "2"));
     let started = clock::now();
     assert_eq!(node.poll(&[("a", "1")]).await, ok_names(&["a"]));
     assert_eq!(started.elapsed(), Duration::ZERO);

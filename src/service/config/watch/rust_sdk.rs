@@ -70,7 +70,7 @@ pub(super) struct UnreportedListens {
     /// Time by which the client will have reported its configs.
     until: Instant,
     /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::take_speculative_changes`].
-    newcomer: Mutex<Option<NewClient>>,
+    subscription: Mutex<Option<NewClient>>,
 }
 
 impl UnreportedListens {
@@ -81,7 +81,7 @@ impl UnreportedListens {
             namespace: NamespaceId::new(who.namespace),
             spelling: who.namespace.into(),
             until: clock::now() + REPORT_DEADLINE,
-            newcomer: Mutex::new(Some(push.register_new_client(who.namespace))),
+            subscription: Mutex::new(Some(push.register_new_client(who.namespace))),
         })
     }
 
@@ -98,11 +98,11 @@ impl UnreportedListens {
 
     /// The stream of changes to notify the client of; `None` on the second call.
     pub(super) fn take_speculative_changes(&self) -> Option<SpeculativeChanges> {
-        let mut newcomer = self.newcomer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newcomer = self.subscription.lock().unwrap_or_else(PoisonError::into_inner);
         Some(SpeculativeChanges {
-            newcomer: newcomer.take()?,
+            subscription: newcomer.take()?,
             until: self.until,
-            left: SPECULATIVE_NOTIFICATIONS_MAX,
+            remaining: SPECULATIVE_NOTIFICATIONS_MAX,
         })
     }
 }
@@ -110,10 +110,10 @@ impl UnreportedListens {
 /// Changed configs that a client may listen to.
 #[derive(Debug)]
 pub(super) struct SpeculativeChanges {
-    newcomer: NewClient,
+    subscription: NewClient,
     until: Instant,
     /// Number of speculative notifications that may still be sent.
-    left: usize,
+    remaining: usize,
 }
 
 impl SpeculativeChanges {
@@ -123,11 +123,11 @@ impl SpeculativeChanges {
     /// Nothing is lost if the future is dropped.
     pub(super) async fn next(guesses: &mut Option<SpeculativeChanges>) -> Vec<ConfigKey> {
         if let Some(them) = guesses
-            && them.left > 0
-            && let Ok(mut changes) = timeout_at(them.until, them.newcomer.changes()).await
+            && them.remaining > 0
+            && let Ok(mut changes) = timeout_at(them.until, them.subscription.wait_for_changes()).await
         {
-            changes.truncate(them.left);
-            them.left -= changes.len();
+            changes.truncate(them.remaining);
+            them.remaining -= changes.len();
             return changes;
         }
         // Drop the subscription, so that later changes do not wake this task.
@@ -156,7 +156,7 @@ impl ConfigWatch {
     /// A config that the client listens to, if the client does not detect a closed connection by itself. A notification
     /// for it, sent just before the connection is closed, makes the client reconnect.
     pub fn reconnect_trigger_key(&self) -> Option<ConfigKey> {
-        let silence = self.silence.as_ref()?;
+        let silence = self.unreported.as_ref()?;
         let inner = self.lock_state();
         let mut keys = inner.by_key.keys();
         keys.find(|key| silence.is_in_client_namespace(key)).cloned()

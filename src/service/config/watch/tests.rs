@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use super::*;
 use crate::service::config::RawConfigName;
 use crate::service::config::listen::tests::{ScriptedNode, key, md5};
-use domain::config::{GrayVersions, Versions};
+use domain::config::{GrayVersions, ConfigVersionMd5s};
 use domain::model::Md5;
 use domain::state::Event;
 use engine::capacity::{WATCH_BYTES_MIN, WatchKind};
@@ -33,7 +33,7 @@ fn open_test_watch(node: &ScriptedNode, ip: &str) -> ConfigWatch {
 
 fn listened_config(name: &str, content: &str) -> ListenedConfig {
     let seen = match content {
-        "" => ClientConfigVersion::Nothing,
+        "" => ClientConfigVersion::Absent,
         content => ClientConfigVersion::Md5(md5(content)),
     };
     ListenedConfig {
@@ -68,11 +68,11 @@ struct Client {
     /// Acknowledgements that were not sent yet.
     held: Mutex<Vec<(ConfigKey, oneshot::Sender<bool>)>>,
     /// Data IDs that the client never acknowledges. Their pushes fail after three seconds, as on a real connection.
-    deaf_to: Vec<&'static str>,
+    never_acked: Vec<&'static str>,
     /// If true, acknowledgements are held back until the test releases them.
     slow: bool,
     outstanding_max: AtomicUsize,
-    counts: metrics::Pushes,
+    counts: metrics::PushOutcomeCounters,
 }
 
 impl Client {
@@ -107,7 +107,7 @@ impl ConfigPusher for Client {
         let mut held = self.held.lock().unwrap();
         assert!(held.iter().all(|(key, _)| key != notice.key), "two outstanding");
         let (ack, acked) = oneshot::channel();
-        let deaf = self.deaf_to.contains(&name);
+        let deaf = self.never_acked.contains(&name);
         if deaf {
             drop(ack);
         } else if self.slow {
@@ -177,7 +177,7 @@ async fn listen_returns_changes_in_order_and_later_changes_notify() {
 async fn change_right_after_comparison_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
-    *node.after_next_look.lock().unwrap() = Some(("a", "2"));
+    *node.after_next_read.lock().unwrap() = Some(("a", "2"));
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
@@ -381,7 +381,7 @@ async fn unacknowledged_key_blocks_no_other() {
     let node = ScriptedNode::new(&[("deaf", "0"), ("b", "0")]);
     let watch = open_test_watch(&node, "ip");
     let client = Client {
-        deaf_to: vec!["deaf"],
+        never_acked: vec!["deaf"],
         ..Client::default()
     };
     run_with_pusher(&node, &watch, &client, async {
@@ -423,7 +423,7 @@ async fn unresponsive_client_is_dropped_after_fifty_retries() {
     let node = ScriptedNode::new(&[("deaf", "0")]);
     let watch = open_test_watch(&node, "ip");
     let client = Client {
-        deaf_to: vec!["deaf"],
+        never_acked: vec!["deaf"],
         ..Client::default()
     };
     START.with(|start| start.set(Some(clock::now())));
@@ -440,7 +440,7 @@ async fn unresponsive_client_is_dropped_after_fifty_retries() {
     assert_eq!(notified.len(), 51);
     // 50 timeouts of 3 s, and pauses of 2 + 4 + … + 100 s.
     assert_eq!(notified.last().map(|(at, _, _)| *at), Some(150 + 2_550));
-    let (retried, given_up) = (&client.counts.retried, &client.counts.given_up);
+    let (retried, given_up) = (&client.counts.retried, &client.counts.abandoned);
     assert_eq!((retried.load(Relaxed), given_up.load(Relaxed)), (50, 1));
 }
 
@@ -560,8 +560,8 @@ async fn listen_above_watch_limit_is_rejected() {
     node.capacity
         .charge_watch_bytes(WatchKind::Configs, WATCH_BYTES_MIN);
     let watch = open_test_watch(&node, "ip");
-    let refused = send_listen_request(&node, &watch, &[("a", "")]).await;
-    assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");
+    let rejected = send_listen_request(&node, &watch, &[("a", "")]).await;
+    assert!(matches!(rejected, Err(Error::Overloaded(_))), "{rejected:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -645,13 +645,13 @@ async fn gray_version_notifies_only_matching_clients() {
     use domain::config::change::{ChangeIds, VersionsAfter, VersionsBefore, publish};
     use domain::config::{Authorship, ConfigId, HistoryId, Publish, VersionSelector};
     let variant = Publish {
-        variant: VersionSelector::beta("10.0.0.1"),
+        version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("a"), "beta", Authorship::default())
     };
     let before = VersionsBefore {
         formal: None,
         grays: &GrayVersions::default(),
-        keeps_all: true,
+        stores_all_attributes: true,
     };
     let numbers = ChangeIds {
         config: ConfigId(1),
@@ -660,7 +660,7 @@ async fn gray_version_notifies_only_matching_clients() {
     let Ok(VersionsAfter::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after) else {
         panic!("no variant");
     };
-    let versions = |formal: &str, grays: &GrayVersions| Versions {
+    let versions = |formal: &str, grays: &GrayVersions| ConfigVersionMd5s {
         formal: Some(md5(formal)),
         grays: grays.clone(),
     };

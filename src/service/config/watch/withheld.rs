@@ -46,10 +46,10 @@ pub(super) fn recheck_permissions(
     gained.retain(|key| may_read(key));
     // The lock is taken for each config separately, because notifications must not wait for all of them.
     for key in &lost {
-        reviewed.ended += usize::from(watch.lock_state().withhold(key));
+        reviewed.suspended += usize::from(watch.lock_state().withhold(key));
     }
     for key in gained {
-        reviewed.revived += usize::from(watch.lock_state().resume(truth, key, asked));
+        reviewed.resumed += usize::from(watch.lock_state().resume(truth, key, asked));
     }
     reviewed.withheld = watch.lock_state().withheld.len();
     reviewed
@@ -117,7 +117,7 @@ impl ConfigWatchState {
         if !self.client_is_current(truth, &entry)
             && let Some(slot) = self.by_key.get(&entry.key)
         {
-            self.watch.watcher().mark(*slot, clock::now());
+            self.watch.watcher().mark_changed(*slot, clock::now());
         }
         true
     }

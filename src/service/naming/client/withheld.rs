@@ -38,7 +38,7 @@ impl NamingClient {
                 && let Some(filter) = self.take_subscription(&service)
             {
                 self.lock_denied_subscriptions().insert(service, filter);
-                reviewed.ended += 1;
+                reviewed.suspended += 1;
             }
         }
         let mut gained: Vec<_> = self.lock_denied_subscriptions().keys().cloned().collect();
@@ -49,7 +49,7 @@ impl NamingClient {
             };
             // The current list is pushed to the client.
             if self.subscribe_deferred(&service, &filter).is_ok() {
-                reviewed.revived += 1;
+                reviewed.resumed += 1;
             } else {
                 // This node has too many subscriptions. The next check of the permissions tries again.
                 self.lock_denied_subscriptions().insert(service, filter);

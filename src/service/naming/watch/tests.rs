@@ -32,7 +32,7 @@ struct TestNode {
     discovery: Arc<Discovery>,
     push: Arc<NamingPush>,
     stopping: Shutdown,
-    folder: TempDir,
+    dir: TempDir,
     /// The task of the registry.
     running: tokio::task::JoinHandle<()>,
 }
@@ -46,13 +46,13 @@ impl TestNode {
         world
     }
 
-    fn start_in_directory(folder: TempDir) -> TestNode {
+    fn start_in_directory(dir: TempDir) -> TestNode {
         let push = NamingPush::new(Arc::default());
         let pushing = Arc::clone(&push);
         let discovery = Discovery::open(DiscoveryParts {
             capacity: Arc::default(),
             node: 1,
-            folder: folder.path().to_owned(),
+            data_dir: dir.path().to_owned(),
             on_events: Box::new(move |events| pushing.on_events(events)),
             rows: Box::new(|| Ok(Vec::new())),
         });
@@ -70,7 +70,7 @@ impl TestNode {
             discovery,
             push,
             stopping: Shutdown::new(),
-            folder,
+            dir,
             running,
         }
     }
@@ -92,8 +92,8 @@ impl TestNode {
     }
 
     /// Connects a client and starts to serve it.
-    fn connect_served_client(&self, id: &str) -> (Arc<NamingClient>, Pusher) {
-        let (client, pusher) = (self.client(id), Pusher::default());
+    fn connect_served_client(&self, id: &str) -> (Arc<NamingClient>, FakePusher) {
+        let (client, pusher) = (self.client(id), FakePusher::default());
         let (own, carried) = (Arc::clone(&client), pusher.clone());
         drop(tokio::spawn(async move {
             serve(&own, &carried, &AtomicU64::new(0), || true).await;
@@ -125,20 +125,20 @@ fn ports(bytes: &[u8]) -> Vec<u16> {
 
 /// Delivers pushes as the test directs.
 #[derive(Clone, Default)]
-struct Pusher(Arc<Mutex<PushLog>>);
+struct FakePusher(Arc<Mutex<PushLog>>);
 
 #[derive(Default)]
 struct PushLog {
     pushed: Vec<(Instant, Vec<u16>, u64)>,
     /// Services with a push in progress.
-    under_way: BTreeSet<String>,
+    in_flight: BTreeSet<String>,
     /// Time until a push is acknowledged. `None`: never; the push fails after five seconds.
     ack: Option<Duration>,
-    asked: usize,
-    lives: bool,
+    probe_count: usize,
+    is_alive: bool,
 }
 
-impl Pusher {
+impl FakePusher {
     fn with_log<T>(&self, look: impl FnOnce(&mut PushLog) -> T) -> T {
         look(&mut self.0.lock().expect("no panics"))
     }
@@ -156,7 +156,7 @@ impl Pusher {
     }
 }
 
-impl NamingPusher for Pusher {
+impl NamingPusher for FakePusher {
     fn send_notification(&self, json: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<> {
         let bytes = json.into_bytes();
         let carried = Arc::clone(&self.0);
@@ -165,14 +165,14 @@ impl NamingPusher for Pusher {
             let name = info["name"].as_str().expect("a name").to_owned();
             let ack = {
                 let mut carried = carried.lock().expect("no panics");
-                let first = carried.under_way.insert(name.clone());
+                let first = carried.in_flight.insert(name.clone());
                 assert!(first, "two pushes of one service at a time");
                 let stamp = info["lastRefTime"].as_u64().expect("a stamp");
                 carried.pushed.push((clock::now(), ports(&bytes), stamp));
                 carried.ack
             };
             tokio::time::sleep(ack.unwrap_or(5 * SECOND)).await;
-            carried.lock().expect("no panics").under_way.remove(&name);
+            carried.lock().expect("no panics").in_flight.remove(&name);
             ack.is_some()
         }
     }
@@ -182,8 +182,8 @@ impl NamingPusher for Pusher {
         async move {
             let lives = {
                 let mut carried = carried.lock().expect("no panics");
-                carried.asked += 1;
-                carried.lives
+                carried.probe_count += 1;
+                carried.is_alive
             };
             tokio::time::sleep(MILLISECOND).await;
             lives
@@ -200,8 +200,8 @@ async fn subscriber_is_notified_only_of_changes() {
         .expect("room");
     let (subscriber, pusher) = world.connect_served_client("s");
     pusher.set_ack_delay(Some(MILLISECOND));
-    let answer = subscriber.subscribe(&service(), Filter::default()).expect("room");
-    assert_eq!(ports(&answer.into_bytes()), [1]);
+    let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
+    assert_eq!(ports(&response.into_bytes()), [1]);
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
     publisher
@@ -227,7 +227,7 @@ async fn subscription_is_withheld_until_permitted() {
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    let counts = |reviewed: PermissionReview| (reviewed.ended, reviewed.revived, reviewed.withheld);
+    let counts = |reviewed: PermissionReview| (reviewed.suspended, reviewed.resumed, reviewed.withheld);
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 0, 0));
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| false)), (1, 0, 1));
     assert_eq!(subscriber.subscription_count(), 0);
@@ -351,7 +351,7 @@ async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
         }
         for round in 1..=5 / at_a_time {
             tokio::time::sleep(SECOND).await;
-            let pushed = pusher.with_log(|carried| (carried.pushed.len(), carried.under_way.len()));
+            let pushed = pusher.with_log(|carried| (carried.pushed.len(), carried.in_flight.len()));
             assert_eq!(pushed, (round * at_a_time, at_a_time), "{kind}");
             tokio::time::sleep(19 * SECOND + MILLISECOND).await;
         }
@@ -367,7 +367,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
         .register(&service(), vec![instance_on_port(1)])
         .expect("room");
     // The watermark file, which records that this node has had instances, is written by another thread.
-    let mark = storage::WatermarkFile::in_directory(world.folder.path());
+    let mark = storage::WatermarkFile::in_directory(world.dir.path());
     while mark
         .load()
         .expect("it can be read")
@@ -376,7 +376,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
         tokio::time::sleep(50 * MILLISECOND).await;
     }
     world.running.abort();
-    let world = TestNode::start_in_directory(world.folder);
+    let world = TestNode::start_in_directory(world.dir);
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
@@ -418,20 +418,20 @@ async fn only_live_clients_are_reregistered() {
     assert_eq!(world.ports(), [0; 0]);
     tokio::time::sleep(500 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.ports()),
         (1, vec![])
     );
-    pusher.with_log(|carried| carried.lives = true);
+    pusher.with_log(|carried| carried.is_alive = true);
     tokio::time::sleep(SECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.ports()),
         (2, vec![1])
     );
     deregister_on_other_node(&world, 3);
     assert_eq!(world.ports(), [0; 0]);
     tokio::time::sleep(10 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.ports()),
         (3, vec![1])
     );
 }
@@ -440,13 +440,13 @@ async fn only_live_clients_are_reregistered() {
 async fn owners_of_shared_instance_are_independent() {
     let world = TestNode::new().await;
     let ((old, pusher), new) = (world.connect_served_client("old"), world.client("new"));
-    pusher.with_log(|carried| carried.lives = true);
+    pusher.with_log(|carried| carried.is_alive = true);
     old.register(&service(), vec![instance_on_port(1)]).expect("room");
     new.register(&service(), vec![instance_on_port(1)]).expect("room");
     new.deregister(&service(), instance_on_port(1).0);
     assert_eq!(world.ports(), [1], "not even for a moment");
     tokio::time::sleep(10 * MILLISECOND).await;
-    assert_eq!(pusher.with_log(|carried| carried.asked), 1, "it may be dead");
+    assert_eq!(pusher.with_log(|carried| carried.probe_count), 1, "it may be dead");
     old.on_disconnect();
     assert_eq!(world.ports(), [0; 0]);
 }
@@ -498,8 +498,8 @@ async fn all_subscribers_converge_to_current_list() {
             let (client, pusher) = &subscribers[who];
             match next(6) {
                 0 => {
-                    let answer = client.subscribe(&service(), Filter::default()).expect("room");
-                    known.insert(who, ports(&answer.into_bytes()));
+                    let response = client.subscribe(&service(), Filter::default()).expect("room");
+                    known.insert(who, ports(&response.into_bytes()));
                 }
                 1 => {
                     pusher.set_ack_delay([None, Some(MILLISECOND), Some(800 * MILLISECOND)][next(3) as usize])

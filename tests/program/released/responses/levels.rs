@@ -33,12 +33,12 @@ const FEATURE_LEVEL_4_REQUESTS: [(&str, &str); 4] = [
 /// Returns the responses that the administrator with `token` gets for those requests that were recorded.
 pub(super) fn collect_responses(node: &Node, token: &str, stored: &Map<String, Value>) -> Map<String, Value> {
     let ask = |(name, target): (String, &str)| {
-        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
-        let body = match answer.status {
-            200 => body_as_json(&answer.body)["data"].take(),
-            _ => answer.body.into(),
+        let response = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
+        let body = match response.status {
+            200 => body_as_json(&response.body)["data"].take(),
+            _ => response.body.into(),
         };
-        (name, json!([answer.status, body]))
+        (name, json!([response.status, body]))
     };
     let levels = [
         (3, &FEATURE_LEVEL_3_REQUESTS[..]),

@@ -3,15 +3,15 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{BodyExtractor, body_as_json, body_as_string, map_rows, recorded_form, sort_rows};
+use super::{BodyExtractor, body_as_json, body_as_string, map_rows, to_recorded_format, sort_rows};
 use support::process::Node;
 
 /// Logs in and returns the token.
 pub(super) fn login(node: &Node, administrator: &Value) -> String {
     let word = |place: usize| administrator[place].as_str().expect("a name and a password");
     let target = login_target(word(0), word(1));
-    let answer = body_as_json(&node.send_request("POST", &target).body);
-    answer["accessToken"].as_str().expect("a token").to_owned()
+    let response = body_as_json(&node.send_request("POST", &target).body);
+    response["accessToken"].as_str().expect("a token").to_owned()
 }
 
 fn login_target(user: &str, password: &str) -> String {
@@ -20,7 +20,7 @@ fn login_target(user: &str, password: &str) -> String {
 
 /// Returns the responses for the administrator with `token` and for an application with `api_token`.
 pub(super) fn collect_responses(node: &Node, token: &str, api_token: &Value) -> Map<String, Value> {
-    let mut answers = Map::new();
+    let mut responses = Map::new();
     let questions: [(&str, &str, BodyExtractor); 5] = [
         (
             "users",
@@ -49,24 +49,24 @@ pub(super) fn collect_responses(node: &Node, token: &str, api_token: &Value) -> 
         ),
     ];
     for (name, target, keep) in questions {
-        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
-        answers.insert(name.into(), recorded_form(&answer, keep, "encrypted-data-key"));
+        let response = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
+        responses.insert(name.into(), to_recorded_format(&response, keep, "encrypted-data-key"));
     }
     for number in 0..3 {
         let target = login_target(&format!("user{number}"), &format!("Long-enough-{number}"));
         let status = node.send_request("POST", &target).status;
-        answers.insert(format!("login {number}"), json!([status, null, null]));
+        responses.insert(format!("login {number}"), json!([status, null, null]));
     }
     let api_token = api_token.as_str().expect("a token");
     let readable = "/nacos/v1/cs/configs?tenant=team-a&dataId=app-1.properties&group=DEFAULT_GROUP";
-    let answer = node.send_request_with_token(api_token, "GET", readable);
-    answers.insert(
+    let response = node.send_request_with_token(api_token, "GET", readable);
+    responses.insert(
         "API token reads".into(),
-        recorded_form(&answer, body_as_string, "encrypted-data-key"),
+        to_recorded_format(&response, body_as_string, "encrypted-data-key"),
     );
     let limited = node.send_request_with_token(api_token, "GET", "/nacos/v1/auth/users?pageNo=1&pageSize=50");
-    answers.insert("API token is limited".into(), json!([limited.status]));
-    answers
+    responses.insert("API token is limited".into(), json!([limited.status]));
+    responses
 }
 
 /// The rows of a page, with these fields. A single field is not put into a list.

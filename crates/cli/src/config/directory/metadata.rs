@@ -35,7 +35,7 @@ impl MetadataFile {
             Err(error) => return Err(Failure::file(&path)(error)),
         };
         let configs = read_manifest(&text)
-            .map_err(|why| Failure::NotDone(format!("nothing was changed: {}: {why}", dir.display())))?;
+            .map_err(|reason| Failure::Failed(format!("nothing was changed: {}: {reason}", dir.display())))?;
         Ok(MetadataFile { path, text, configs })
     }
 

@@ -39,13 +39,13 @@ impl PublishPlan {
     fn batches(&self) -> Vec<ReleaseBatch<'_>> {
         let mut parts = Vec::new();
         let new = self.new.iter().map(|it| (it, None));
-        let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.there)));
+        let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.current)));
         for one in new.chain(changed) {
             batch_with_space(&mut parts, one.0.content.len())
                 .published
                 .push(one);
         }
-        for one in &self.gone {
+        for one in &self.deleted {
             batch_with_space(&mut parts, 0).deleted.push(one);
         }
         parts
@@ -67,7 +67,7 @@ impl PublishPlan {
     ) -> Result<Option<ReleaseResult>, Failure> {
         let parts = self.batches();
         if route.becomes_proposal() && parts.len() > 1 {
-            return Err(Failure::NotDone(format!(
+            return Err(Failure::Failed(format!(
                 "nothing was changed: a proposal is limited to {CHANGES_MAX} configs and {} MiB; propose fewer \
                  configs at a time",
                 BYTES_MAX >> 20
@@ -91,12 +91,12 @@ impl PublishPlan {
                     return Err(partial_failure(position, parts.len(), &error.to_string()));
                 }
                 Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
-                    return Err(Failure::NotDone(format!(
+                    return Err(Failure::Failed(format!(
                         "{error}. Either all changes were applied or none; it is safe to run the command again"
                     )));
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-                Err(error) => return Err(Failure::NotDone(format!("nothing was changed: {error}"))),
+                Err(error) => return Err(Failure::Failed(format!("nothing was changed: {error}"))),
             };
             all.warnings.append(&mut released.warnings);
             (all.release, all.proposal, route.part_of) =
@@ -106,9 +106,9 @@ impl PublishPlan {
     }
 }
 
-fn partial_failure(made: usize, parts: usize, why: &str) -> Failure {
-    Failure::NotDone(format!(
-        "wrote only {made} of {parts} batches; it is safe to run the command again: {why}"
+fn partial_failure(created: usize, parts: usize, reason: &str) -> Failure {
+    Failure::Failed(format!(
+        "wrote only {created} of {parts} batches; it is safe to run the command again: {reason}"
     ))
 }
 
@@ -162,7 +162,7 @@ impl ReleaseBatch<'_> {
 /// Adds the config's name to an error.
 fn with_config_name(name: &str, error: ClientError) -> ClientError {
     match error {
-        ClientError::Conflict(why) => ClientError::Conflict(format!("{name}: {why}")),
+        ClientError::Conflict(reason) => ClientError::Conflict(format!("{name}: {reason}")),
         other => other,
     }
 }

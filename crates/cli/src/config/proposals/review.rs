@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::config::unified_diff;
-use crate::output::{field, format_count};
+use crate::output::{field_or_empty, format_count};
 use domain::model::format_date_time;
 
 /// One revision of a proposal, as the server describes it.
@@ -142,7 +142,7 @@ fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn escaped_field(value: &Value, name: &str) -> String {
-    escape(&field(value, name))
+    escape(&field_or_empty(value, name))
 }
 
 /// Escapes control characters in each line. A trailing carriage return cannot hide text, so it is kept.

@@ -19,7 +19,7 @@ fn apply_edit(directory: &mut Directory, index: u64, edit: DirectoryEdit) -> Res
 
 fn directory_with_administrator() -> Directory {
     let mut directory = Directory::default();
-    let begin = DirectoryEdit::Begin {
+    let begin = DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: hash("x"),
     };
@@ -54,11 +54,11 @@ fn grant_permission_edit(role: &str, resource: &str, actions: Actions) -> Direct
 fn first_administrator_is_created_only_once() {
     let mut directory = directory_with_administrator();
     assert!(directory.is_initialized() && directory.is_administrator("nacos"));
-    let again = DirectoryEdit::Begin {
+    let again = DirectoryEdit::CreateFirstAdmin {
         user: "other".into(),
         password: hash("x"),
     };
-    assert_eq!(apply_edit(&mut directory, 2, again), Err(DirectoryError::Begun));
+    assert_eq!(apply_edit(&mut directory, 2, again), Err(DirectoryError::AlreadyInitialized));
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn changes_rebuild_directory() {
                 ["a", "b", ADMINISTRATOR_ROLE][next(3) as usize],
             );
             let wanted = match next(8) {
-                0 => DirectoryEdit::Begin {
+                0 => DirectoryEdit::CreateFirstAdmin {
                     user: user.into(),
                     password: hash("x"),
                 },

@@ -13,7 +13,7 @@ fn apply_edit(directory: &mut Directory, index: u64, edit: &DirectoryEdit) -> Re
 }
 
 fn first_administrator_edit() -> DirectoryEdit {
-    DirectoryEdit::Begin {
+    DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("x"),
     }
@@ -34,14 +34,14 @@ fn account(id: &str) -> Account {
 }
 
 fn login(user: &str, id: &str, roles: &[&str]) -> DirectoryEdit {
-    DirectoryEdit::CompanyLogin(ExternalLogin {
+    DirectoryEdit::ExternalLogin(ExternalLogin {
         user: user.into(),
-        company: ExternalUser {
+        external: ExternalUser {
             account: account(id),
             roles: roles.iter().map(|role| Arc::from(*role)).collect(),
-            lacks_groups: false,
+            groups_missing: false,
             login_ms: 5,
-            has_left: false,
+            is_deactivated: false,
         },
     })
 }
@@ -118,7 +118,7 @@ fn account_cannot_take_existing_user_name() {
 fn first_and_last_administrator_need_local_password() {
     let mut directory = Directory::default();
     let early = apply_edit(&mut directory, 1, &login("ann", "1", &[ADMINISTRATOR_ROLE]));
-    assert_eq!(early, Err(DirectoryError::NotBegun));
+    assert_eq!(early, Err(DirectoryError::NotInitialized));
     apply_edit(&mut directory, 2, &first_administrator_edit()).unwrap();
     apply_edit(&mut directory, 3, &login("ann", "1", &[ADMINISTRATOR_ROLE])).unwrap();
     let last = Err(DirectoryError::LastAdministrator);
@@ -130,8 +130,8 @@ fn first_and_last_administrator_need_local_password() {
         user: "nacos".into(),
         locked: true,
     };
-    for refused in [&link, &lock, &DirectoryEdit::DeleteUser("nacos".into())] {
-        assert_eq!(apply_edit(&mut directory, 4, refused), last, "{refused:?}");
+    for rejected in [&link, &lock, &DirectoryEdit::DeleteUser("nacos".into())] {
+        assert_eq!(apply_edit(&mut directory, 4, rejected), last, "{rejected:?}");
     }
     let create = DirectoryEdit::CreateUser {
         user: "eve".into(),
@@ -166,7 +166,7 @@ fn password_and_external_account_are_exclusive() {
     let user = directory.user("ann").unwrap();
     assert_eq!(
         (&user.password, user.tokens_since, user.created),
-        (&PasswordHash::none(), 3, 2)
+        (&PasswordHash::placeholder(), 3, 2)
     );
     assert_eq!(apply_edit(&mut directory, 4, &link), Err(DirectoryError::Exists));
     apply_edit(&mut directory, 5, &login("other", "1", &["shop"])).unwrap();
@@ -179,7 +179,7 @@ fn password_and_external_account_are_exclusive() {
     };
     apply_edit(&mut directory, 6, &password).unwrap();
     let user = directory.user("ann").unwrap();
-    assert!(user.company.is_none() && roles(&directory, "ann").is_empty());
+    assert!(user.external.is_none() && roles(&directory, "ann").is_empty());
     assert_eq!(user.tokens_since, 6, "the tokens had the roles of the account");
     assert_eq!(
         apply_edit(&mut directory, 7, &login("ann", "1", &[])),

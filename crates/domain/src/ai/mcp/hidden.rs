@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-use super::{SHARED_FIELDS, Summary};
+use super::{SHARED_FIELDS, McpServerSummary};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
 use crate::ai::{array_field, format_utc_timestamp, string_field};
@@ -30,7 +30,7 @@ pub enum VersionTransition {
 
 impl VersionTransition {
     /// The resulting state for a version in the state `from`; `None` if the transition is not allowed.
-    pub fn state(self, from: State) -> Option<State> {
+    pub fn target_state(self, from: State) -> Option<State> {
         match (self, from) {
             (VersionTransition::Submit, State::Draft)
             | (VersionTransition::Publish | VersionTransition::MakeLatest, State::Online | State::Offline)
@@ -41,7 +41,7 @@ impl VersionTransition {
     }
 }
 
-impl Summary {
+impl McpServerSummary {
     /// Returns the next version number after the highest existing version.
     pub fn next_version(&self) -> String {
         let greatest = self
@@ -49,7 +49,7 @@ impl Summary {
             .filter_map(|(version, _)| Version::parse_short(version))
             .max();
         greatest
-            .map_or_else(Version::first, |version| version.next())
+            .map_or_else(Version::first, |version| version.next_patch())
             .to_string()
     }
 
@@ -155,23 +155,23 @@ mod tests {
 
     #[test]
     fn only_submitted_version_can_be_published() {
-        assert_eq!(VersionTransition::Submit.state(State::Draft), Some(State::Online));
-        assert_eq!(VersionTransition::Submit.state(State::Online), None);
-        assert_eq!(VersionTransition::Publish.state(State::Draft), None);
+        assert_eq!(VersionTransition::Submit.target_state(State::Draft), Some(State::Online));
+        assert_eq!(VersionTransition::Submit.target_state(State::Online), None);
+        assert_eq!(VersionTransition::Publish.target_state(State::Draft), None);
         assert_eq!(
-            VersionTransition::Publish.state(State::Offline),
+            VersionTransition::Publish.target_state(State::Offline),
             Some(State::Online)
         );
         assert_eq!(
-            VersionTransition::ForcePublish.state(State::Draft),
+            VersionTransition::ForcePublish.target_state(State::Draft),
             Some(State::Online)
         );
-        assert_eq!(VersionTransition::TakeOffline.state(State::Draft), None);
+        assert_eq!(VersionTransition::TakeOffline.target_state(State::Draft), None);
     }
 
     #[test]
     fn draft_is_hidden_until_released() {
-        let mut summary = Summary(
+        let mut summary = McpServerSummary(
             json!({"name": "weather"})
                 .as_object()
                 .cloned()

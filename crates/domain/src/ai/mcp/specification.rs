@@ -40,10 +40,10 @@ pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> 
 
 /// The address of [`generated_service`], if the version was released with a direct address.
 pub fn direct_address(server: &Object) -> Option<Address> {
-    address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
+    parse_address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
 }
 
-fn address(data: &Object) -> Option<Address> {
+fn parse_address(data: &Object) -> Option<Address> {
     let port = match data.get("port")? {
         Value::String(port) => port.trim().parse().ok()?,
         port => u16::try_from(port.as_u64()?).ok()?,
@@ -70,16 +70,16 @@ pub fn add_service_reference(
     server.remove(DIRECT_ENDPOINT_FIELD);
     if !is_local(&server) {
         let name = string_field(&server, "name").unwrap_or_default();
-        let made = generated_service(
+        let created = generated_service(
             namespace,
             name,
             specification_version(&server).unwrap_or_default(),
         );
         let sent_back = server.get("remoteServerConfig");
-        let sent_back = sent_back.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
+        let sent_back = sent_back.and_then(|remote| ServiceRef::parse(remote.get("serviceRef")?));
         let with_protocol = |protocol| ServiceRef {
             protocol,
-            ..made.clone()
+            ..created.clone()
         };
         let service = match (endpoint.map(read_endpoint).transpose()?, sent_back) {
             (Some(Endpoint::Service(service)), _) => service,
@@ -95,7 +95,7 @@ pub fn add_service_reference(
             {
                 with_protocol(service.protocol)
             }
-            (None, service) => service.unwrap_or_else(|| made.clone()),
+            (None, service) => service.unwrap_or_else(|| created.clone()),
         };
         if let Some((address, port)) = direct.filter(|_| service == with_protocol(service.protocol.clone())) {
             server.insert(
@@ -124,7 +124,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
         .as_deref()
     {
         Some("REF") => data
-            .and_then(ServiceRef::read)
+            .and_then(ServiceRef::parse)
             .map(Endpoint::Service)
             .ok_or(InvalidEndpointSpec::Reference),
         Some("DIRECT") => {
@@ -133,7 +133,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
                 .ok_or(InvalidEndpointSpec::Address)?;
             let protocol = string_field(data, "transportProtocol").map(str::to_owned);
             Ok(Endpoint::Direct(
-                address(data).ok_or(InvalidEndpointSpec::Address)?,
+                parse_address(data).ok_or(InvalidEndpointSpec::Address)?,
                 protocol,
             ))
         }

@@ -35,7 +35,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
     }
     let main = main.trim_start_matches('\u{feff}');
     let main = main.replace("\r\n", "\n").replace('\r', "\n");
-    let (yaml, _) = split_front_matter(&main).ok_or(InvalidSkill::NoBlock)?;
+    let (yaml, _) = split_front_matter(&main).ok_or(InvalidSkill::MissingFrontMatter)?;
     let mut fields = Fields::new();
     if !read_yaml(yaml, 2, "", &mut fields) {
         read_entries(yaml, 2, "", &mut fields)?;

@@ -76,7 +76,7 @@ fn every_upload_entry_is_imported_or_reported() {
     let files = files.expect("files");
     assert!(matches!(
         Skill::from_files(files.clone()),
-        Err(InvalidSkill::Several(_))
+        Err(InvalidSkill::MultipleSkills(_))
     ));
     let (skills, failed) = Skill::all_from_files(files);
     let names: Vec<_> = skills
@@ -190,11 +190,11 @@ fn error_names_missing_skill_md_field() {
             "line 4: version",
         ),
     ] {
-        let refused = skill_from_markdown(main)
+        let rejected = skill_from_markdown(main)
             .and_then(|skill| skill.version)
             .expect_err(output)
             .to_string();
-        assert!(refused.contains(output), "{refused}");
+        assert!(rejected.contains(output), "{rejected}");
     }
     for name in ["", "a--b", "-a", "a-", "a_b", &"a".repeat(65)] {
         assert!(check_name(name).is_err(), "{name}");
@@ -215,10 +215,10 @@ fn path_traversal_and_links_are_rejected() {
         "a\nb",
         &"a".repeat(600),
     ] {
-        let refused = unpack(&build_zip(&[(path, b"x")]));
+        let rejected = unpack(&build_zip(&[(path, b"x")]));
         assert!(
-            matches!(refused, Err(InvalidSkill::Path(_))),
-            "{path}: {refused:?}"
+            matches!(rejected, Err(InvalidSkill::Path(_))),
+            "{path}: {rejected:?}"
         );
     }
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
@@ -249,6 +249,6 @@ fn large_uploads_are_rejected() {
         assert_eq!(unpack(&packed), Err(InvalidSkill::TooLarge));
     }
     for wrong in [&b""[..], b"PK", b"no zip"] {
-        assert!(matches!(unpack(wrong), Err(InvalidSkill::NoZip(_))));
+        assert!(matches!(unpack(wrong), Err(InvalidSkill::InvalidZip(_))));
     }
 }

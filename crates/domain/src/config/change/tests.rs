@@ -61,7 +61,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         VersionsBefore {
             formal: None,
             grays: &none,
-            keeps_all: true,
+            stores_all_attributes: true,
         },
         &first,
         change_ids(7),
@@ -77,10 +77,10 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     let before = VersionsBefore {
         formal: Some(&inserted.entry),
         grays: &none,
-        keeps_all: true,
+        stores_all_attributes: true,
     };
     let edit = publish(before, &second, change_ids(8)).expect("updates");
-    assert!(edit.noticeable);
+    assert!(edit.affects_clients);
     // The row contains the previous content and the author of the change.
     assert_eq!(
         (edit.history.operation, &edit.history.content[..]),
@@ -119,10 +119,10 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     let before = VersionsBefore {
         formal: Some(&updated.entry),
         grays: &none,
-        keeps_all: true,
+        stores_all_attributes: true,
     };
     let edit = publish(before, &third, change_ids(9)).expect("updates");
-    assert!(!edit.noticeable, "the content is the same");
+    assert!(!edit.affects_clients, "the content is the same");
     assert_eq!(
         *resulting_stable_version(edit).entry.attributes,
         Attributes::default()
@@ -133,20 +133,20 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
 fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
     let none = GrayVersions::default();
     let cas = |md5: Md5| Publish {
-        expectation: PublishPrecondition::Md5(md5),
+        precondition: PublishPrecondition::Md5(md5),
         ..publish_request("new", 1)
     };
     let absent = VersionsBefore {
         formal: None,
         grays: &none,
-        keeps_all: true,
+        stores_all_attributes: true,
     };
     let inserted =
         resulting_stable_version(publish(absent, &cas(Md5::of(b"any")), change_ids(1)).expect("inserts"));
     let present = VersionsBefore {
         formal: Some(&inserted.entry),
         grays: &none,
-        keeps_all: true,
+        stores_all_attributes: true,
     };
     assert_eq!(
         publish(present, &cas(Md5::of(b"any")), change_ids(2)),
@@ -155,7 +155,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
     assert!(publish(present, &cas(Md5::of(b"new")), change_ids(2)).is_ok());
     // The expected MD5 is compared with the gray version, not with the stable version.
     let beta = Publish {
-        variant: VersionSelector::beta("10.0.0.1"),
+        version: VersionSelector::beta("10.0.0.1"),
         ..cas(Md5::of(b"any"))
     };
     assert!(publish(present, &beta, change_ids(3)).is_ok());
@@ -169,7 +169,7 @@ fn removal_records_content_and_ignores_missing_config() {
             VersionsBefore {
                 formal: None,
                 grays: &none,
-                keeps_all: true,
+                stores_all_attributes: true,
             },
             &publish_request("one", 1),
             change_ids(1),
@@ -178,14 +178,14 @@ fn removal_records_content_and_ignores_missing_config() {
     );
     let removal = Removal {
         key: key(),
-        variant: None,
+        gray_name: None,
         authorship: authorship(2),
     };
     let edit = remove(
         VersionsBefore {
             formal: Some(&inserted.entry),
             grays: &none,
-            keeps_all: true,
+            stores_all_attributes: true,
         },
         &removal,
         change_ids(2),
@@ -201,7 +201,7 @@ fn removal_records_content_and_ignores_missing_config() {
             VersionsBefore {
                 formal: None,
                 grays: &none,
-                keeps_all: true,
+                stores_all_attributes: true,
             },
             &removal,
             change_ids(3)
@@ -209,7 +209,7 @@ fn removal_records_content_and_ignores_missing_config() {
         None
     );
     let gray = Removal {
-        variant: Some("beta".into()),
+        gray_name: Some("beta".into()),
         ..removal
     };
     assert_eq!(
@@ -217,7 +217,7 @@ fn removal_records_content_and_ignores_missing_config() {
             VersionsBefore {
                 formal: Some(&inserted.entry),
                 grays: &none,
-                keeps_all: true,
+                stores_all_attributes: true,
             },
             &gray,
             change_ids(3)
@@ -229,26 +229,26 @@ fn removal_records_content_and_ignores_missing_config() {
 #[test]
 fn gray_versions_are_ordered_by_priority_and_limited() {
     let mut grays = GrayVersions::default();
-    for (number, variant) in [VersionSelector::tag("t1"), VersionSelector::beta("10.0.0.1")]
+    for (number, version) in [VersionSelector::tag("t1"), VersionSelector::beta("10.0.0.1")]
         .into_iter()
         .enumerate()
     {
         let one = Publish {
-            variant,
+            version,
             ..publish_request(&format!("v{number}"), 1)
         };
         let edit = publish(
             VersionsBefore {
                 formal: None,
                 grays: &grays,
-                keeps_all: true,
+                stores_all_attributes: true,
             },
             &one,
             change_ids(number as u64),
         )
         .expect("publishes");
-        assert!(edit.noticeable);
-        assert_eq!(edit.history.variant, one.variant);
+        assert!(edit.affects_clients);
+        assert_eq!(edit.history.version, one.version);
         grays = resulting_gray_versions(&edit);
     }
     let client = super::super::Client {
@@ -260,29 +260,29 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
 
     // A changed rule is visible to clients even if the content stays the same.
     let moved = Publish {
-        variant: VersionSelector::beta("10.0.0.2"),
+        version: VersionSelector::beta("10.0.0.2"),
         ..publish_request("v1", 2)
     };
     let edit = publish(
         VersionsBefore {
             formal: None,
             grays: &grays,
-            keeps_all: true,
+            stores_all_attributes: true,
         },
         &moved,
         change_ids(5),
     )
     .expect("publishes");
-    assert!(edit.noticeable);
+    assert!(edit.affects_clients);
     assert_eq!(
-        edit.history.variant,
+        edit.history.version,
         VersionSelector::beta("10.0.0.1"),
         "what was there before"
     );
 
     for number in grays.as_slice().len()..GRAY_VERSIONS_MAX {
         let one = Publish {
-            variant: VersionSelector::tag(&format!("n{number}")),
+            version: VersionSelector::tag(&format!("n{number}")),
             ..publish_request("x", 3)
         };
         grays = resulting_gray_versions(
@@ -290,7 +290,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                 VersionsBefore {
                     formal: None,
                     grays: &grays,
-                    keeps_all: true,
+                    stores_all_attributes: true,
                 },
                 &one,
                 change_ids(9),
@@ -299,20 +299,20 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         );
     }
     let eleventh = Publish {
-        variant: VersionSelector::tag("one-more"),
+        version: VersionSelector::tag("one-more"),
         ..publish_request("x", 3)
     };
     let before = VersionsBefore {
         formal: None,
         grays: &grays,
-        keeps_all: true,
+        stores_all_attributes: true,
     };
     assert_eq!(
         publish(before, &eleventh, change_ids(9)),
         Err(PublishRejection::Gray(GrayError::TooMany))
     );
     let known = Publish {
-        variant: VersionSelector::tag("n5"),
+        version: VersionSelector::tag("n5"),
         ..publish_request("y", 3)
     };
     assert!(publish(before, &known, change_ids(9)).is_ok());

@@ -16,11 +16,11 @@ const BUCKETS_PER_REQUEST: usize = 16;
 #[derive(Debug)]
 pub(super) struct BucketFetch {
     /// Buckets not yet requested.
-    to_ask: BTreeSet<usize>,
+    pending: BTreeSet<usize>,
     /// Buckets already requested.
-    asked: BTreeSet<usize>,
+    requested: BTreeSet<usize>,
     /// Partially received buckets, each with its last received record.
-    rest: Vec<(usize, RecordKey)>,
+    partial: Vec<(usize, RecordKey)>,
     /// The lowest revision up to which any received bucket is complete.
     through: Revision,
 }
@@ -35,10 +35,10 @@ impl Distro {
         begin_again: bool,
     ) {
         let living: BTreeSet<Origin> = self.peers.values().filter_map(|peer| peer.origin).collect();
-        let me = self.me.node;
+        let me = self.local_origin.node;
         // Records of an earlier run of this node are ordinary replicas: they are kept for the grace period, and this
         // run does not adopt them as its own.
-        let own = self.me;
+        let own = self.local_origin;
         let others = heard.into_iter().filter(|heard| {
             heard.origin.node != me || (heard.origin.boot < own.boot && !is_bug_enabled(Bug::OwnBootIgnored))
         });
@@ -51,18 +51,18 @@ impl Distro {
             origin,
             known,
             newest,
-            sums,
-            silent_ms: _,
+            checksums,
+            since_contact_ms: _,
             absent_ms,
         } in others
         {
-            let ours = registry.complete_revision(origin);
+            let ours = registry.contiguous_revision(origin);
             let compare = if Some(origin) == peer.origin {
                 peer.load_to.get_or_insert(known);
                 // If the revisions differ, changes are still in flight and a digest mismatch is expected.
                 ours == known || begin_again
             } else {
-                let given_up = self.given_up.get(&origin.node);
+                let given_up = self.dropped_runs.get(&origin.node);
                 let given_up = given_up.is_some_and(|boot| origin.boot <= *boot);
                 if absent_ms.is_some() && given_up {
                     continue;
@@ -80,9 +80,9 @@ impl Distro {
             }
             let digest = registry.origin_digest(origin).cloned().unwrap_or_default();
             let pull = BucketFetch {
-                to_ask: digest.mismatched_buckets(&sums).into_iter().collect(),
-                asked: BTreeSet::new(),
-                rest: Vec::new(),
+                pending: digest.mismatched_buckets(&checksums).into_iter().collect(),
+                requested: BTreeSet::new(),
+                partial: Vec::new(),
                 through: known,
             };
             peer.pulls.insert(origin, pull);
@@ -101,13 +101,13 @@ impl Distro {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        peer.hears.clear();
+        peer.origin_reachability.clear();
         for heard in others.iter().filter(|heard| Some(heard.origin) != peer.origin) {
             let origin = heard.origin;
-            peer.hears.insert(origin, heard.absent_ms.is_none());
+            peer.origin_reachability.insert(origin, heard.absent_ms.is_none());
             let Some(absent_ms) = heard.absent_ms else {
-                let heard_ms = self.heard_ms.entry(origin).or_default();
-                *heard_ms = now_ms.saturating_sub(heard.silent_ms).max(*heard_ms);
+                let heard_ms = self.last_contact_ms.entry(origin).or_default();
+                *heard_ms = now_ms.saturating_sub(heard.since_contact_ms).max(*heard_ms);
                 continue;
             };
             if living.contains(&origin) {
@@ -120,7 +120,7 @@ impl Distro {
             // contact: from a node about its own earlier runs, and from a node that is only retrying to drop
             // the remaining records.
             let is_hearing = origin.node != from && absent_ms < GRACE_PERIOD_MS - VERIFY_INTERVAL_MS;
-            let heard_ms = self.heard_ms.get_mut(&origin).filter(|_| is_hearing);
+            let heard_ms = self.last_contact_ms.get_mut(&origin).filter(|_| is_hearing);
             if let Some(heard_ms) = heard_ms {
                 *heard_ms = since.max(*heard_ms);
             }
@@ -134,44 +134,44 @@ impl Distro {
         };
         let mut messages = Vec::new();
         for (origin, pull) in &mut peer.pulls {
-            if !pull.asked.is_empty() {
+            if !pull.requested.is_empty() {
                 continue;
             }
-            for (bucket, after) in pull.rest.drain(..) {
-                pull.asked.insert(bucket);
-                messages.push(Message::Ask {
+            for (bucket, after) in pull.partial.drain(..) {
+                pull.requested.insert(bucket);
+                messages.push(Message::RequestBuckets {
                     origin: *origin,
                     buckets: vec![bucket],
                     after: Some(after),
                 });
             }
-            if !pull.asked.is_empty() {
+            if !pull.requested.is_empty() {
                 continue;
             }
-            if pull.to_ask.is_empty() {
+            if pull.pending.is_empty() {
                 registry.finish_full_sync(*origin, pull.through);
                 if Some(*origin) == peer.origin {
-                    messages.push(Message::Known {
+                    messages.push(Message::Ack {
                         origin: *origin,
-                        known: registry.complete_revision(*origin),
-                        go_on: true,
+                        known: registry.contiguous_revision(*origin),
+                        resume: true,
                     });
                 }
                 continue;
             }
-            let buckets: Vec<usize> = pull.to_ask.iter().take(BUCKETS_PER_REQUEST).copied().collect();
+            let buckets: Vec<usize> = pull.pending.iter().take(BUCKETS_PER_REQUEST).copied().collect();
             for bucket in &buckets {
-                pull.to_ask.remove(bucket);
-                pull.asked.insert(*bucket);
+                pull.pending.remove(bucket);
+                pull.requested.insert(*bucket);
             }
-            messages.push(Message::Ask {
+            messages.push(Message::RequestBuckets {
                 origin: *origin,
                 buckets,
                 after: None,
             });
         }
         peer.pulls
-            .retain(|_, pull| !pull.to_ask.is_empty() || !pull.asked.is_empty());
+            .retain(|_, pull| !pull.pending.is_empty() || !pull.requested.is_empty());
         for message in messages {
             self.enqueue(now_ms, from, message);
         }
@@ -185,14 +185,14 @@ impl Distro {
         let Some(pull) = peer.pulls.get_mut(&origin) else {
             return;
         };
-        if !pull.asked.remove(&number) {
+        if !pull.requested.remove(&number) {
             return;
         }
         let rest = bucket.next_page_cursor().cloned();
         match registry.apply_bucket_page(now_ms, bucket) {
             Ok(()) => {
                 pull.through = pull.through.min(through);
-                pull.rest.extend(rest.map(|after| (number, after)));
+                pull.partial.extend(rest.map(|after| (number, after)));
             }
             // The origin was restarted in the meantime.
             Err(_) => drop(peer.pulls.remove(&origin)),

@@ -88,12 +88,12 @@ impl DistroTestCluster {
 
     /// Delivers all messages sent so far. Returns false if there were none.
     fn deliver_pending_messages(&mut self) -> bool {
-        let mut under_way = Vec::new();
+        let mut in_flight = Vec::new();
         for (id, node) in &mut self.nodes {
-            under_way.extend(node.distro.take_outgoing().into_iter().map(|out| (*id, out)));
+            in_flight.extend(node.distro.take_outgoing().into_iter().map(|out| (*id, out)));
         }
-        let any = !under_way.is_empty();
-        for (from, OutgoingMessage { to, message }) in under_way {
+        let any = !in_flight.is_empty();
+        for (from, OutgoingMessage { to, message }) in in_flight {
             if self.nodes.contains_key(&to) {
                 self.with_node(to, |node, now_ms| {
                     node.distro.on_message(now_ms, &mut node.registry, from, message);
@@ -147,8 +147,8 @@ fn service() -> ServiceKey {
 #[test]
 fn node_finishes_loading_from_peers_without_records() {
     let mut nodes = DistroTestCluster::with_node_count(3);
-    nodes.register(1, &Owner::Beats, 1);
-    nodes.register(2, &Owner::Beats, 2);
+    nodes.register(1, &Owner::Heartbeats, 1);
+    nodes.register(2, &Owner::Heartbeats, 2);
     nodes.advance_time(40_000);
     assert!(!nodes.lists_service(1), "no beats came");
     nodes.stop_node(3);
@@ -319,7 +319,7 @@ fn stamps_exceed_intermediate_stamps_of_other_nodes() {
         lists: Stamp(2 * START_WALL_CLOCK_MS),
         ..LogicalTimes::default()
     };
-    nodes.with_node(1, |node, now_ms| node.registry.observe_times(now_ms, ahead));
+    nodes.with_node(1, |node, now_ms| node.registry.advance_clocks(now_ms, ahead));
     nodes.register(3, &Owner::Connection("c".into()), 1);
     nodes.advance_time(100);
     let between = stamp(&mut nodes, 1);
@@ -346,13 +346,13 @@ fn stamps_exceed_intermediate_stamps_of_other_nodes() {
 #[test]
 fn deregistration_wins_despite_peer_clock_ahead() {
     let mut nodes = DistroTestCluster::with_node_count(2);
-    nodes.register(2, &Owner::Beats, 1);
+    nodes.register(2, &Owner::Heartbeats, 1);
     nodes.advance_time(1_000);
     nodes.partition(1, 2);
     nodes.with_node(1, |node, now_ms| {
         let mut times = node.registry.logical_times(now_ms);
         times.lists.0 += 60_000;
-        node.registry.observe_times(
+        node.registry.advance_clocks(
             now_ms,
             LogicalTimes {
                 records: Stamp(0),
@@ -360,7 +360,7 @@ fn deregistration_wins_despite_peer_clock_ahead() {
             },
         );
     });
-    nodes.register(1, &Owner::Beats, 1);
+    nodes.register(1, &Owner::Heartbeats, 1);
     nodes.advance_time(100);
     nodes.with_node(2, |node, now_ms| {
         let endpoint = Endpoint::new("10.0.0.1", 1, "");

@@ -54,7 +54,7 @@ struct Node {
 
 enum ClientTransport {
     /// Sends heartbeats over HTTP.
-    Beats { next_ms: u64 },
+    Heartbeats { next_ms: u64 },
     /// A connection to a node, or the time of the next attempt to connect.
     Connected {
         to: Option<(u64, Arc<str>)>,
@@ -65,7 +65,7 @@ enum ClientTransport {
 struct Client {
     service: ServiceKey,
     endpoint: Endpoint,
-    way: ClientTransport,
+    transport: ClientTransport,
     /// Since when the instance has been registered without interruption.
     known_since: Option<u64>,
     alive: bool,
@@ -79,22 +79,22 @@ struct DistroSimulation {
     now_ms: u64,
     nodes: BTreeMap<u64, Node>,
     clients: Vec<Client>,
-    wires: BTreeMap<(u64, u64), VecDeque<(u64, Message)>>,
+    links: BTreeMap<(u64, u64), VecDeque<(u64, Message)>>,
     cut: BTreeMap<(u64, u64), u64>,
     /// When the last network partition was healed.
-    mended_ms: u64,
+    healed_ms: u64,
     /// Pairs of nodes with an open stream.
     streams: BTreeSet<(u64, u64)>,
     connections: u64,
     /// For each list of a service, the highest stamp with which any node has shown it.
-    ever: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Stamp>>,
+    highest_stamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Stamp>>,
     /// The state of a service that each node showed at the last check.
-    looked: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
+    last_views: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
     services: Vec<ServiceKey>,
     /// Maximum number of clients at a time. With a small value, nodes often have no clients.
     clients_max: usize,
     /// True if nodes persist their records.
-    keeps: bool,
+    persists_records: bool,
     trace: bool,
 }
 
@@ -163,16 +163,16 @@ impl DistroSimulation {
             random,
             now_ms: 0,
             clients: Vec::new(),
-            wires: BTreeMap::new(),
+            links: BTreeMap::new(),
             cut: BTreeMap::new(),
-            mended_ms: 0,
+            healed_ms: 0,
             streams: BTreeSet::new(),
             connections: 0,
-            ever: BTreeMap::new(),
-            looked: BTreeMap::new(),
+            highest_stamps: BTreeMap::new(),
+            last_views: BTreeMap::new(),
             services: (0..SERVICES).map(service).collect(),
             clients_max: if seed.is_multiple_of(3) { 4 } else { 60 },
-            keeps: false,
+            persists_records: false,
             trace: std::env::var_os("DISTRO_TRACE").is_some(),
         }
     }
@@ -281,7 +281,7 @@ impl DistroSimulation {
         self.now_ms += STEP_MS;
         let now = self.now_ms;
         if !self.cut.is_empty() {
-            self.mended_ms = now;
+            self.healed_ms = now;
         }
         self.cut.retain(|_, until| *until > now);
         self.connect_streams();
@@ -311,7 +311,7 @@ impl DistroSimulation {
                         assert!(stamp > last, "seed {}: a stamp does not rise", self.seed);
                     }
                     // In the simulation the connection is always alive and responds immediately.
-                    RegistryEvent::Covered(connection) => {
+                    RegistryEvent::HiddenByTombstone(connection) => {
                         node.registry.reregister_hidden_instances(now, &connection)
                     }
                     _ => {}
@@ -332,7 +332,7 @@ impl DistroSimulation {
         };
         for OutgoingMessage { to, message } in node.distro.take_outgoing() {
             let at = self.now_ms + self.random.random_range(0..300);
-            let wire = self.wires.entry((id, to)).or_default();
+            let wire = self.links.entry((id, to)).or_default();
             // Messages on a stream keep their order.
             let at = wire.back().map_or(at, |(last, _)| at.max(*last));
             wire.push_back((at, message));
@@ -349,8 +349,8 @@ impl DistroSimulation {
                 if self.streams.contains(&(a, b)) || !self.is_linked(a, b) {
                     continue;
                 }
-                self.wires.remove(&(a, b));
-                self.wires.remove(&(b, a));
+                self.links.remove(&(a, b));
+                self.links.remove(&(b, a));
                 self.streams.insert((a, b));
                 for (id, peer) in [(a, b), (b, a)] {
                     let now = self.node_time_ms(id);
@@ -365,14 +365,14 @@ impl DistroSimulation {
     }
 
     fn deliver_messages(&mut self) {
-        let wires: Vec<(u64, u64)> = self.wires.keys().copied().collect();
+        let wires: Vec<(u64, u64)> = self.links.keys().copied().collect();
         for (from, to) in wires {
             // A network partition delays messages, as with TCP. They are lost only if the stream is closed.
             if !self.streams.contains(&ordered_node_pair(from, to)) || !self.is_linked(from, to) {
                 continue;
             }
             loop {
-                let wire = self.wires.entry((from, to)).or_default();
+                let wire = self.links.entry((from, to)).or_default();
                 if wire.front().is_none_or(|(at, _)| *at > self.now_ms) {
                     break;
                 }
@@ -417,7 +417,7 @@ impl DistroSimulation {
         }
         let (now, mut random) = (self.now_ms, self.random.random_range(0..3_000));
         for client in &mut self.clients {
-            if let ClientTransport::Connected { to, next_ms } = &mut client.way
+            if let ClientTransport::Connected { to, next_ms } = &mut client.transport
                 && to.as_ref().is_some_and(|(node, _)| *node == id)
             {
                 (*to, *next_ms) = (None, now + random);
@@ -451,7 +451,7 @@ impl DistroSimulation {
             let all = old.registry.newest_revision();
             let disk = old.registry.initial_sync_batch(Revision(0), all, usize::MAX);
             *old = node(id, old.boot + 1, now, old.skew_ms, mark);
-            old.last_known = (held && self.keeps).then_some(disk);
+            old.last_known = (held && self.persists_records).then_some(disk);
             if held {
                 old.distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
             }
@@ -462,15 +462,15 @@ impl DistroSimulation {
 
     fn new_client(&mut self) {
         let place = self.random.random_range(0..SERVICES);
-        let way = if self.random_chance(500) {
-            ClientTransport::Beats { next_ms: 0 }
+        let transport = if self.random_chance(500) {
+            ClientTransport::Heartbeats { next_ms: 0 }
         } else {
             ClientTransport::Connected { to: None, next_ms: 0 }
         };
         self.clients.push(Client {
             service: service(place),
             endpoint: Endpoint::new("10.0.0.1", self.clients.len() as u16, ""),
-            way,
+            transport,
             known_since: None,
             alive: true,
             deregistered: None,
@@ -525,13 +525,13 @@ impl DistroSimulation {
         let now = self.now_ms;
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
-        match &client.way {
-            ClientTransport::Beats { next_ms } if client.alive && now >= *next_ms => {
+        match &client.transport {
+            ClientTransport::Heartbeats { next_ms } if client.alive && now >= *next_ms => {
                 let Some(id) = self.pick_available_node() else {
                     return;
                 };
                 let handler = self.responsible_node(id, &service);
-                let above = self.nodes[&id].registry.highest_stamp(&service, &endpoint);
+                let highest_known_stamp = self.nodes[&id].registry.highest_stamp(&service, &endpoint);
                 let there = self.node_time_ms(handler);
                 let node = self.nodes.get_mut(&handler).expect("one of them");
                 let beat = node.registry.heartbeat(there, &service, &endpoint, None);
@@ -541,11 +541,11 @@ impl DistroSimulation {
                     let registration = crate::naming::Registration {
                         instance: Instance::default(),
                         healthy: true,
-                        above,
+                        highest_known_stamp,
                     };
                     let registered = node.registry.register_forwarded(
                         there,
-                        &Owner::Beats,
+                        &Owner::Heartbeats,
                         &service,
                         &endpoint,
                         registration,
@@ -562,7 +562,7 @@ impl DistroSimulation {
                     self.seed
                 );
                 let client = &mut self.clients[place];
-                client.way = ClientTransport::Beats { next_ms: now + 5_000 };
+                client.transport = ClientTransport::Heartbeats { next_ms: now + 5_000 };
                 client.known_since.get_or_insert(now);
             }
             ClientTransport::Connected { to: None, next_ms } if client.alive && now >= *next_ms => {
@@ -581,7 +581,7 @@ impl DistroSimulation {
                     .register(there, &owner, &service, &endpoint, instance, true);
                 registered.expect("ephemeral");
                 let client = &mut self.clients[place];
-                client.way = ClientTransport::Connected {
+                client.transport = ClientTransport::Connected {
                     to: Some((id, connection)),
                     next_ms: 0,
                 };
@@ -598,7 +598,7 @@ impl DistroSimulation {
 
     /// The client opens a new connection before it closes the old one.
     fn switch_connection(&mut self, place: usize) {
-        let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way else {
+        let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].transport else {
             return;
         };
         let old = to.take();
@@ -612,14 +612,14 @@ impl DistroSimulation {
         }
         let client = &mut self.clients[place];
         // Other nodes may learn of the end of the old connection before or after they learn of the new one.
-        let held = matches!(client.way, ClientTransport::Connected { to: Some(_), .. });
+        let held = matches!(client.transport, ClientTransport::Connected { to: Some(_), .. });
         client.known_since = held.then_some(now);
     }
 
     /// Suspends the heartbeats of a client for so long that its instance becomes unhealthy or is removed.
     fn suspend_heartbeats(&mut self, place: usize) {
         let until = self.now_ms + self.random.random_range(10_000..40_000);
-        if let ClientTransport::Beats { next_ms } = &mut self.clients[place].way {
+        if let ClientTransport::Heartbeats { next_ms } = &mut self.clients[place].transport {
             *next_ms = until;
             self.clients[place].known_since = None;
         }
@@ -627,7 +627,7 @@ impl DistroSimulation {
 
     /// The connection is interrupted, and the client connects again.
     fn drop_connection(&mut self, place: usize) {
-        if matches!(self.clients[place].way, ClientTransport::Connected { .. }) {
+        if matches!(self.clients[place].transport, ClientTransport::Connected { .. }) {
             self.clients[place].known_since = None;
             self.disconnect(place);
         }
@@ -635,7 +635,7 @@ impl DistroSimulation {
 
     fn disconnect(&mut self, place: usize) {
         let now = self.now_ms;
-        if let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way {
+        if let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].transport {
             *next_ms = now + 500;
             if let Some((id, connection)) = to.take() {
                 let there = self.node_time_ms(id);
@@ -649,22 +649,22 @@ impl DistroSimulation {
         let now = self.now_ms;
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
-        let connection = match &client.way {
+        let connection = match &client.transport {
             ClientTransport::Connected {
                 to: Some((_, connection)),
                 ..
             } => Some(Arc::clone(connection)),
             _ => None,
         };
-        let (asked, id) = match &client.way {
+        let (asked, id) = match &client.transport {
             ClientTransport::Connected {
                 to: Some((id, _)), ..
             } => (*id, *id),
             ClientTransport::Connected { .. } => return,
             // The order of two operations on different nodes is undefined until the nodes exchange messages.
             // Waiting one second gives the later operation the higher stamp.
-            ClientTransport::Beats { next_ms } if *next_ms > now + 4_000 => return,
-            ClientTransport::Beats { .. } => match self.pick_available_node() {
+            ClientTransport::Heartbeats { next_ms } if *next_ms > now + 4_000 => return,
+            ClientTransport::Heartbeats { .. } => match self.pick_available_node() {
                 Some(id) => (id, self.responsible_node(id, &service)),
                 None => return,
             },
@@ -708,7 +708,7 @@ impl DistroSimulation {
         let gone = self.clients.iter().filter(|client| {
             client
                 .deregistered
-                .is_some_and(|(at, _)| self.now_ms >= at.max(self.mended_ms) + PROPAGATION_MS)
+                .is_some_and(|(at, _)| self.now_ms >= at.max(self.healed_ms) + PROPAGATION_MS)
         });
         for client in gone {
             for (id, node) in self
@@ -738,15 +738,15 @@ impl DistroSimulation {
         const REGISTRATION_SETTLE_MS: u64 = 14_000;
         /// By this time, a node that started during a partition has loaded from all others.
         const PARTITION_RECOVERY_MS: u64 = 2_000;
-        if self.now_ms < self.mended_ms + PARTITION_RECOVERY_MS {
+        if self.now_ms < self.healed_ms + PARTITION_RECOVERY_MS {
             return;
         }
         for client in &self.clients {
             let known = client
                 .known_since
                 .is_some_and(|since| self.now_ms >= since + REGISTRATION_SETTLE_MS);
-            let held = match &client.way {
-                ClientTransport::Beats { .. } => true,
+            let held = match &client.transport {
+                ClientTransport::Heartbeats { .. } => true,
                 ClientTransport::Connected { to, .. } => to.is_some(),
             };
             if !client.alive || !known || !held {
@@ -781,10 +781,10 @@ impl DistroSimulation {
             for service in &self.services {
                 let version = node.registry.service_stamps(service);
                 let Some((_, stamp)) = version else { continue };
-                if self.looked.insert((*id, service.clone()), version) == Some(version) {
+                if self.last_views.insert((*id, service.clone()), version) == Some(version) {
                     continue;
                 }
-                let ever = self.ever.entry(service.clone()).or_default();
+                let ever = self.highest_stamps.entry(service.clone()).or_default();
                 let highest = ever
                     .entry(DistroSimulation::visible_instances(node, service))
                     .or_default();
@@ -796,7 +796,7 @@ impl DistroSimulation {
     /// A client that has received an earlier list, from any node, must accept the current one as newer.
     fn assert_current_stamps_are_highest(&self) {
         for (id, node) in &self.nodes {
-            for (service, ever) in &self.ever {
+            for (service, ever) in &self.highest_stamps {
                 let Some((_, stamp)) = node.registry.service_stamps(service) else {
                     continue;
                 };

@@ -38,13 +38,13 @@ struct Application {
     weight: f64,
     is_offline: bool,
     /// Whether the values that operators last set have reached both sides.
-    is_obeyed: bool,
+    is_edit_synced: bool,
     /// Whether the values that operators last set must still apply. A persistent instance that is deleted and
     /// registered again is a new instance.
-    is_binding: bool,
+    edit_applies: bool,
     /// Time of the last event for the application, in milliseconds.
     touched_ms: u64,
-    story: Vec<String>,
+    event_log: Vec<String>,
 }
 
 impl Application {
@@ -62,11 +62,11 @@ struct MigrationSimulation {
     cluster: Cluster,
     applications: Vec<Application>,
     /// Time until which the sync worker is inactive, in milliseconds.
-    away_until_ms: u64,
+    inactive_until_ms: u64,
     /// Start time of the last fault, in milliseconds.
-    disturbed_ms: u64,
+    fault_start_ms: u64,
     /// Time at which the last fault stops having an effect, in milliseconds.
-    calm_ms: u64,
+    fault_end_ms: u64,
 }
 
 impl MigrationSimulation {
@@ -84,19 +84,19 @@ impl MigrationSimulation {
             version: 0,
             weight: 1.0,
             is_offline: false,
-            is_obeyed: true,
-            is_binding: true,
+            is_edit_synced: true,
+            edit_applies: true,
             touched_ms: 0,
-            story: Vec::new(),
+            event_log: Vec::new(),
         };
         MigrationSimulation {
             applications: (1..=4).map(application).collect(),
             random,
             nacos: Nacos::new(keeps_edits),
             cluster: Cluster::default(),
-            away_until_ms: 0,
-            disturbed_ms: 0,
-            calm_ms: 0,
+            inactive_until_ms: 0,
+            fault_start_ms: 0,
+            fault_end_ms: 0,
         }
     }
 
@@ -108,14 +108,14 @@ impl MigrationSimulation {
         for one in self
             .applications
             .iter()
-            .filter(|one| one.side == Some(Side::Theirs))
+            .filter(|one| one.side == Some(Side::Remote))
         {
             if is_beat && !self.nacos.heartbeat(&one.endpoint, one.client) {
                 self.nacos
                     .register(&one.endpoint, one.client, one.instance(), false);
             }
         }
-        if now_ms < self.away_until_ms {
+        if now_ms < self.inactive_until_ms {
             return;
         }
         if is_beat {
@@ -124,7 +124,7 @@ impl MigrationSimulation {
         self.cluster.compare(&mut self.nacos, || {
             let is_lost = self.random.random_bool(loses);
             if is_lost {
-                (self.disturbed_ms, self.calm_ms) = (0, now_ms + RECOVERY_MS);
+                (self.fault_start_ms, self.fault_end_ms) = (0, now_ms + RECOVERY_MS);
             }
             is_lost
         });
@@ -133,19 +133,19 @@ impl MigrationSimulation {
     /// Injects a fault: a lost connection, a leader failure or a Nacos restart.
     fn inject_fault(&mut self) {
         let what = ["lost link", "new leader", "restart"][self.random.random_range(0..3)];
-        self.away_until_ms = self.nacos.now_ms + self.random.random_range(5_000..20_000);
-        self.calm_ms = self.away_until_ms + RECOVERY_MS;
-        self.disturbed_ms = self.nacos.now_ms;
-        self.cluster.contact += 1;
+        self.inactive_until_ms = self.nacos.now_ms + self.random.random_range(5_000..20_000);
+        self.fault_end_ms = self.inactive_until_ms + RECOVERY_MS;
+        self.fault_start_ms = self.nacos.now_ms;
+        self.cluster.session_id += 1;
         match what {
             "new leader" => self.cluster.fail_over(),
             "restart" => self.nacos.restart(),
             _ => {}
         }
         for one in &mut self.applications {
-            one.story.push(format!(
+            one.event_log.push(format!(
                 "{}: {what} until {}",
-                self.nacos.now_ms, self.away_until_ms
+                self.nacos.now_ms, self.inactive_until_ms
             ));
         }
     }
@@ -156,20 +156,20 @@ impl MigrationSimulation {
         let (endpoint, instance, healthy) = (one.endpoint.clone(), one.instance(), true);
         let sides = &mut self.cluster.sides;
         match (side, one.client) {
-            (Side::Theirs, client) => self.nacos.register(&endpoint, client, instance, false),
-            (Side::Ours, Client::Persistent) => drop(
+            (Side::Remote, client) => self.nacos.register(&endpoint, client, instance, false),
+            (Side::Local, Client::Persistent) => drop(
                 sides
                     .persistent
                     .insert(endpoint, Registered { instance, healthy }),
             ),
-            (Side::Ours, _) => drop(sides.clients.insert(endpoint, Registered { instance, healthy })),
+            (Side::Local, _) => drop(sides.clients.insert(endpoint, Registered { instance, healthy })),
         }
     }
 
     fn stop_application(&mut self, number: usize) {
         let one = &mut self.applications[number];
         match (one.side.take(), one.client) {
-            (Some(Side::Theirs), client) => drop(self.nacos.deregister(&one.endpoint, client)),
+            (Some(Side::Remote), client) => drop(self.nacos.deregister(&one.endpoint, client)),
             (_, Client::Persistent) => drop(self.cluster.sides.persistent.remove(&one.endpoint)),
             _ => drop(self.cluster.sides.clients.remove(&one.endpoint)),
         }
@@ -179,12 +179,12 @@ impl MigrationSimulation {
     fn edit_in_console(&mut self, number: usize, side: Side) {
         let one = &mut self.applications[number];
         let row = match side {
-            Side::Theirs => self.nacos.visible_instance(&one.endpoint),
-            Side::Ours => self.cluster.visible_instance(&one.endpoint),
+            Side::Remote => self.nacos.visible_instance(&one.endpoint),
+            Side::Local => self.cluster.visible_instance(&one.endpoint),
         };
         // The sync worker cannot distinguish this edit from an expiring edit; docs/guides/sync-behavior.md
         // documents the limitation.
-        let is_unclear = side == Side::Theirs && self.nacos.is_edit_expiring(&one.endpoint);
+        let is_unclear = side == Side::Remote && self.nacos.is_edit_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
         };
@@ -192,10 +192,10 @@ impl MigrationSimulation {
             true => one.is_offline = !one.is_offline,
             false => one.weight += 1.0,
         }
-        one.is_obeyed = false;
+        one.is_edit_synced = false;
         let (weight, enabled, metadata) = (one.weight, !one.is_offline, row.metadata.clone());
         match side {
-            Side::Theirs => {
+            Side::Remote => {
                 let row = Instance {
                     weight,
                     enabled,
@@ -203,7 +203,7 @@ impl MigrationSimulation {
                 };
                 self.nacos.edit(&one.endpoint, Arc::new(row));
             }
-            Side::Ours => {
+            Side::Local => {
                 let patch = OverridePatch {
                     weight: Some(weight),
                     enabled: Some(enabled),
@@ -220,7 +220,7 @@ impl MigrationSimulation {
     fn apply_random_event(&mut self, number: usize) {
         let now_ms = self.nacos.now_ms;
         let one = &self.applications[number];
-        let is_agreed = now_ms >= one.touched_ms + CONVERGENCE_MS && now_ms >= self.calm_ms;
+        let is_agreed = now_ms >= one.touched_ms + CONVERGENCE_MS && now_ms >= self.fault_end_ms;
         let [there, here] = [
             self.nacos.visible_instance(&one.endpoint),
             self.cluster.visible_instance(&one.endpoint),
@@ -237,13 +237,13 @@ impl MigrationSimulation {
         // If both sides change concurrently, the local side wins. For a new leader, all changes since the previous
         // leader are concurrent.
         let is_alike =
-            there == here && (now_ms >= self.calm_ms || one.touched_ms + CONVERGENCE_MS < self.disturbed_ms);
-        let side = [Side::Theirs, Side::Ours][self.random.random_range(0..2)];
+            there == here && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
+        let side = [Side::Remote, Side::Local][self.random.random_range(0..2)];
         let what = match one.side {
             None if one.client == Client::Persistent && !is_agreed => return,
             // Startup takes at least one second.
             None if now_ms >= one.touched_ms + 1_000 && self.random.random_bool(0.05) => "start",
-            Some(_) if !one.is_obeyed || !self.random.random_bool(0.01) => return,
+            Some(_) if !one.is_edit_synced || !self.random.random_bool(0.01) => return,
             // Nacos 1 loses edits when it restarts, so edits are generated only while no fault is active.
             Some(_) if is_alike && (is_agreed || self.nacos.keeps_edits) && self.random.random_bool(0.5) => {
                 "edit"
@@ -258,9 +258,9 @@ impl MigrationSimulation {
         }
         let one = &mut self.applications[number];
         one.touched_ms = now_ms;
-        one.is_binding = self.nacos.keeps_edits && (one.client != Client::Persistent || !one.is_obeyed);
+        one.edit_applies = self.nacos.keeps_edits && (one.client != Client::Persistent || !one.is_edit_synced);
         let (weight, is_offline) = (one.weight, one.is_offline);
-        one.story.push(format!(
+        one.event_log.push(format!(
             "{now_ms}: {what} {side:?}, weight {weight}, offline {is_offline}"
         ));
     }
@@ -273,19 +273,19 @@ impl MigrationSimulation {
             self.nacos.visible_instance(&one.endpoint),
             self.cluster.visible_instance(&one.endpoint),
         ];
-        let is_due = now_ms >= one.touched_ms + CONVERGENCE_MS && now_ms >= self.calm_ms;
+        let is_due = now_ms >= one.touched_ms + CONVERGENCE_MS && now_ms >= self.fault_end_ms;
         let is_as_asked = |it: &Arc<Instance>| it.weight == one.weight && it.enabled != one.is_offline;
         let is_obeyed = both.iter().all(|it| it.as_ref().is_some_and(is_as_asked));
         let is_served = both.iter().flatten().any(|it| it.enabled);
         if self.nacos.keeps_edits
             && one.is_offline
-            && one.is_obeyed
+            && one.is_edit_synced
             && is_served
             && one.client != Client::Persistent
         {
             return Err("it was offline on both sides, and is served");
         }
-        one.is_obeyed |= is_obeyed || !self.nacos.keeps_edits;
+        one.is_edit_synced |= is_obeyed || !self.nacos.keeps_edits;
         let version = |it: &Instance| it.metadata.get("version").map(str::to_owned);
         match (&both, one.side) {
             _ if !is_due => Ok(()),
@@ -295,7 +295,7 @@ impl MigrationSimulation {
                 if (there.weight, there.enabled, version(there)) != (here.weight, here.enabled, version(here))
                 {
                     Err("the sides differ")
-                } else if one.is_binding && !is_obeyed {
+                } else if one.edit_applies && !is_obeyed {
                     Err("it is not as operators have set it")
                 } else {
                     Ok(())
@@ -307,7 +307,7 @@ impl MigrationSimulation {
 
     fn check_all_applications(&mut self, seed: u64) {
         for number in 0..self.applications.len() {
-            let Err(why) = self.check_application(number) else {
+            let Err(reason) = self.check_application(number) else {
                 continue;
             };
             let one = &self.applications[number];
@@ -315,9 +315,9 @@ impl MigrationSimulation {
                 self.nacos.visible_instance(&one.endpoint),
                 self.cluster.visible_instance(&one.endpoint),
             );
-            let story = one.story[one.story.len().saturating_sub(12)..].join("\n");
+            let story = one.event_log[one.event_log.len().saturating_sub(12)..].join("\n");
             let (now_ms, client) = (self.nacos.now_ms, one.client);
-            panic!("seed {seed}, {client:?}, at {now_ms}: {why}\n{story}\nthere {there:?}\nhere {here:?}");
+            panic!("seed {seed}, {client:?}, at {now_ms}: {reason}\n{story}\nthere {there:?}\nhere {here:?}");
         }
     }
 }
@@ -326,7 +326,7 @@ fn run(seed: u64) {
     let mut world = MigrationSimulation::new(seed);
     for _ in 0..4_000 {
         world.step(0.005);
-        if world.nacos.now_ms >= world.calm_ms && world.random.random_bool(0.001) {
+        if world.nacos.now_ms >= world.fault_end_ms && world.random.random_bool(0.001) {
             world.inject_fault();
         }
         (0..world.applications.len()).for_each(|number| world.apply_random_event(number));
@@ -342,7 +342,7 @@ fn run(seed: u64) {
     (0..world.applications.len()).for_each(|number| world.stop_application(number));
     (0..1_000).for_each(|_| world.step(0.0));
     let cluster = &world.cluster;
-    let is_empty = cluster.sides.copies.is_empty() && cluster.notes.is_empty() && cluster.memory.is_empty();
+    let is_empty = cluster.sides.copies.is_empty() && cluster.records.is_empty() && cluster.sync_state.is_empty();
     assert!(
         is_empty && world.nacos.records.is_empty(),
         "seed {seed}: {cluster:?}"

@@ -33,12 +33,12 @@ pub(in crate::naming) struct DnsIndex {
 #[derive(Debug, Default)]
 struct DnsNameNode {
     /// Number of services whose DNS names are subdomains of this name.
-    below: usize,
+    descendant_count: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
     /// Cached lookup results, valid until one of the services changes. The second entry is for [`NameForm::Service`], which
     /// only services of the default group have.
-    known: [Option<Resolution>; 2],
+    cached: [Option<Resolution>; 2],
 }
 
 /// The form of a DNS name: which parts of the service key it contains.
@@ -54,8 +54,8 @@ pub(super) enum NameForm {
 pub(super) enum Resolution {
     Service(Arc<DnsService>),
     /// Several services that differ only in case, none of them in lower case.
-    Disputed,
-    Nobody,
+    Ambiguous,
+    NotFound,
 }
 
 /// The reason why a service is not in the index.
@@ -102,7 +102,7 @@ impl DnsIndex {
         let name = full_name(key);
         let mut is_change = true;
         self.update_node(&name, |node| {
-            node.known = Default::default();
+            node.cached = Default::default();
             match (node.services.binary_search(key), exists) {
                 (Err(place), true) => {
                     if node.services.is_empty() {
@@ -119,7 +119,7 @@ impl DnsIndex {
         }
         for (dot, _) in name.match_indices('.') {
             self.update_node(&name[dot + 1..], |node| {
-                node.below = if exists { node.below + 1 } else { node.below - 1 };
+                node.descendant_count = if exists { node.descendant_count + 1 } else { node.descendant_count - 1 };
             });
         }
         if self.nodes.len() < self.nodes.capacity() / SHRINK_FACTOR {
@@ -133,7 +133,7 @@ impl DnsIndex {
             Entry::Vacant(free) => free.insert_entry(DnsNameNode::default()),
         };
         edit(node.get_mut());
-        if node.get().below == 0 && node.get().services.is_empty() {
+        if node.get().descendant_count == 0 && node.get().services.is_empty() {
             node.remove();
         }
     }
@@ -141,7 +141,7 @@ impl DnsIndex {
     /// Invalidates the cached lookups after a visible change to this service.
     pub(in crate::naming) fn invalidate(&mut self, key: &ServiceKey) {
         if let Some(node) = self.nodes.get_mut(&self.hash(full_name(key).as_bytes())) {
-            node.known = Default::default();
+            node.cached = Default::default();
         }
     }
 
@@ -154,19 +154,19 @@ impl DnsIndex {
     ) -> (Resolution, bool) {
         let hash = self.hash_expanded_name(name, form);
         let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
-            return (Resolution::Nobody, false);
+            return (Resolution::NotFound, false);
         };
-        let known = node.known[usize::from(form == NameForm::Service)].get_or_insert_with(|| {
+        let known = node.cached[usize::from(form == NameForm::Service)].get_or_insert_with(|| {
             match select_preferred_service(&node.services, form).map(|key| services.get(key?)) {
                 Ok(Some(service)) => {
                     let view = service.view(&Filter::default());
                     Resolution::Service(Arc::new(DnsService::new(service.key.clone(), view)))
                 }
-                Ok(None) => Resolution::Nobody,
-                Err(AmbiguousName) => Resolution::Disputed,
+                Ok(None) => Resolution::NotFound,
+                Err(AmbiguousName) => Resolution::Ambiguous,
             }
         });
-        (known.clone(), node.below > 0)
+        (known.clone(), node.descendant_count > 0)
     }
 
     /// Returns the service that a name resolves to in any form, without reading its instances.

@@ -139,10 +139,10 @@ impl RingItem for SrvTarget {
 
 /// Returns all indexes of a list in [`Targets`], starting with those that this client gets if the response is
 /// truncated.
-pub fn ring_indexes_for_client(asker: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
+pub fn ring_indexes_for_client(requester: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
     // Use a seed that no ring item uses, so that a client that is also an instance does not always get its
     // own address.
-    let place = hash(asker, u64::MAX);
+    let place = hash(requester, u64::MAX);
     let start = ring.partition_point(|item| item.ring_position() < place);
     (start..ring.len()).chain(0..start)
 }

@@ -42,7 +42,7 @@ fn add_instance(registry: &mut Registry, service: &ServiceKey, place: Endpoint, 
         ..Instance::default()
     };
     assert_eq!(
-        registry.register(0, &Owner::Beats, service, &place, instance, healthy),
+        registry.register(0, &Owner::Heartbeats, service, &place, instance, healthy),
         Ok(())
     );
 }
@@ -50,8 +50,8 @@ fn add_instance(registry: &mut Registry, service: &ServiceKey, place: Endpoint, 
 fn resolve_name(registry: &mut Registry, name: &str) -> String {
     match registry.dns_entry(name) {
         DnsEntry::Service(service) => service.key.to_string(),
-        DnsEntry::Ports(service) => format!("ports of {}", service.key),
-        DnsEntry::Above => "above".to_owned(),
+        DnsEntry::Srv(service) => format!("ports of {}", service.key),
+        DnsEntry::EmptyNonTerminal => "above".to_owned(),
         DnsEntry::Missing => "missing".to_owned(),
     }
 }
@@ -128,7 +128,7 @@ fn case_conflict_resolves_to_lower_case_or_nothing() {
 
 #[test]
 fn ineligible_services_have_no_dns_name() {
-    for (service, why) in [
+    for (service, reason) in [
         (
             key("", DEFAULT_GROUP_NAME, "providers:a.B::"),
             DnsNameError::Characters,
@@ -147,7 +147,7 @@ fn ineligible_services_have_no_dns_name() {
     ] {
         assert_eq!(
             registry_with_services(&[&service]).dns_name(&service, 247),
-            Err(why),
+            Err(reason),
             "{service}"
         );
     }
@@ -213,10 +213,10 @@ fn targets_match_sdk_selection() {
 #[test]
 fn change_adds_at_most_one_instance_to_client_subset() {
     let (mut registry, wide) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "wide"));
-    let part = |registry: &mut Registry, asker: u8| -> BTreeSet<u16> {
+    let part = |registry: &mut Registry, requester: u8| -> BTreeSet<u16> {
         let found = service(registry, "wide");
         let ports = &found.targets().ports;
-        let places = ring_indexes_for_client(IpAddr::from([10, 1, 1, asker]), ports).take(20);
+        let places = ring_indexes_for_client(IpAddr::from([10, 1, 1, requester]), ports).take(20);
         places.map(|place| ports[place].port).collect()
     };
     let mut before = BTreeSet::new();
@@ -232,7 +232,7 @@ fn change_adds_at_most_one_instance_to_client_subset() {
         assert!(now.difference(&before).all(|new| *new == port));
         before = now;
     }
-    let reached: BTreeSet<u16> = (0..=255).flat_map(|asker| part(&mut registry, asker)).collect();
+    let reached: BTreeSet<u16> = (0..=255).flat_map(|requester| part(&mut registry, requester)).collect();
     assert_eq!(reached.len(), 300, "different askers get different parts");
 }
 
@@ -336,7 +336,7 @@ fn names_match_model_in_random_histories() {
             let place = Endpoint::new("10.0.0.1", port, "");
             if random.random_bool(0.6) {
                 let done =
-                    registry.register(now_ms, &Owner::Beats, &service, &place, Instance::default(), true);
+                    registry.register(now_ms, &Owner::Heartbeats, &service, &place, Instance::default(), true);
                 assert_eq!(done, Ok(()));
                 model.entry(service).or_default().insert(port);
             } else if model.get_mut(&service).is_some_and(|ports| ports.remove(&port)) {
@@ -358,7 +358,7 @@ fn names_match_model_in_random_histories() {
         }
         registry.sweep_empty_services(60_000_000);
         assert_eq!(
-            registry.listed.dns.as_ref().map(|index| index.len()),
+            registry.index.dns.as_ref().map(|index| index.len()),
             Some(0),
             "seed {seed}"
         );

@@ -71,7 +71,7 @@ impl Registry {
         namespace: &NamespaceId,
         group: &str,
     ) -> Option<&BTreeSet<ServiceKey>> {
-        self.listed.groups(namespace)?.get(group)
+        self.index.groups(namespace)?.get(group)
     }
 
     /// Listed services of a namespace after `after`, sorted by group and name.
@@ -81,7 +81,7 @@ impl Registry {
         after: Option<&'a ServiceKey>,
     ) -> impl Iterator<Item = &'a ServiceKey> + use<'a> {
         let from = after.map_or(Bound::Unbounded, |after| Bound::Included(after.group()));
-        let groups = self.listed.groups(namespace).into_iter();
+        let groups = self.index.groups(namespace).into_iter();
         let groups = groups.flat_map(move |groups| groups.range::<str, _>((from, Bound::Unbounded)));
         groups.flat_map(move |(group, services)| {
             let from = after.filter(|after| after.group() == &**group);
@@ -92,7 +92,7 @@ impl Registry {
 
     /// Number of listed services of a namespace.
     pub fn listed_count_in_namespace(&self, namespace: &NamespaceId) -> usize {
-        let groups = self.listed.groups(namespace).into_iter();
+        let groups = self.index.groups(namespace).into_iter();
         groups.flat_map(BTreeMap::values).map(BTreeSet::len).sum()
     }
 
@@ -103,7 +103,7 @@ impl Registry {
         namespace: &NamespaceId,
         position: usize,
     ) -> impl Iterator<Item = &'a ServiceKey> + use<'a> {
-        let groups = self.listed.groups(namespace).into_iter();
+        let groups = self.index.groups(namespace).into_iter();
         let mut left = position;
         let rest = groups.flat_map(BTreeMap::values).filter_map(move |services| {
             let skip = left.min(services.len());
@@ -115,7 +115,7 @@ impl Registry {
 
     /// Namespaces with a listed service.
     pub fn listed_namespaces(&self) -> impl Iterator<Item = NamespaceId> {
-        self.listed.services.keys().map(|id| NamespaceId::new(id))
+        self.index.services.keys().map(|id| NamespaceId::new(id))
     }
 
     /// True for a service that appears in lists.
@@ -158,18 +158,18 @@ impl Registry {
 
     /// Number of services that appear in lists.
     pub fn listed_service_count(&self) -> usize {
-        self.listed.count
+        self.index.count
     }
 
     /// Number of instances of all services, including disabled and unhealthy ones.
     pub fn instance_count(&self) -> usize {
-        self.listed.instances
+        self.index.instances
     }
 
     /// Updates the index after a service was added, removed or reconfigured.
     pub(in crate::naming) fn update_index(&mut self, key: &ServiceKey) {
         let listed = self.is_listed(key);
-        self.listed.set_listed(key, listed);
+        self.index.set_listed(key, listed);
     }
 }
 
@@ -190,7 +190,7 @@ mod tests {
 
     fn add_instance(registry: &mut Registry, service: &ServiceKey, port: u16) {
         let place = Endpoint::new("10.0.0.1", port, "");
-        let added = registry.register(0, &Owner::Beats, service, &place, Instance::default(), true);
+        let added = registry.register(0, &Owner::Heartbeats, service, &place, Instance::default(), true);
         assert_eq!(added, Ok(()));
     }
 
@@ -244,8 +244,8 @@ mod tests {
     #[test]
     fn services_are_listed_if_populated_or_created_explicitly() {
         let mut registry = registry();
-        let (made, used) = (key("", "g", "made"), key("", "g", "used"));
-        registry.set_service(0, &made, Some(ServiceMetadata::default()));
+        let (created, used) = (key("", "g", "made"), key("", "g", "used"));
+        registry.set_service(0, &created, Some(ServiceMetadata::default()));
         add_instance(&mut registry, &used, 1);
         add_instance(&mut registry, &used, 2);
         add_instance(&mut registry, &used, 2);
@@ -264,14 +264,14 @@ mod tests {
             (2, 0)
         );
         assert_eq!(registry.service_kind(&used), None, "it may take either");
-        assert_eq!(registry.listed_kind(&used), Some(Kind::Ephemeral));
+        assert_eq!(registry.listed_service_kind(&used), Some(Kind::Ephemeral));
         registry.sweep_empty_services(60_000);
         assert!(registry.is_listed(&used));
         registry.sweep_empty_services(60_001);
         assert!(!registry.is_listed(&used));
         registry.deregister(1, &key("", "g", "never"), &Endpoint::new("10.0.0.1", 2, ""));
         assert_eq!(listed_names(&registry, "", None), ["g@@made"]);
-        registry.set_service(60_002, &made, None);
+        registry.set_service(60_002, &created, None);
         assert_eq!(
             (registry.listed_service_count(), listed_names(&registry, "", None)),
             (0, vec![])

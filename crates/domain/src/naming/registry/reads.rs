@@ -27,7 +27,7 @@ impl Registry {
     /// without a change.
     pub fn service_stamps(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
         let service = self.services.get(service)?;
-        Some((service.content, service.stamp))
+        Some((service.content_stamp, service.stamp))
     }
 
     /// Number of known services.
@@ -52,7 +52,7 @@ impl Registry {
     }
 
     /// Advances the clocks to a peer's logical time, so that no lower stamp is allocated afterwards.
-    pub fn observe_times(&mut self, now_ms: u64, times: LogicalTimes) {
+    pub fn advance_clocks(&mut self, now_ms: u64, times: LogicalTimes) {
         self.clocks.observe(now_ms, times);
     }
 
@@ -128,7 +128,7 @@ impl Registry {
     /// log takes precedence on every node, and the service is persistent. Its ephemeral instances stay visible as long
     /// as their clients keep them alive, but no new ones are accepted.
     ///
-    /// [`Registry::listed_kind`] also covers a service that has just lost its last instance.
+    /// [`Registry::listed_service_kind`] also covers a service that has just lost its last instance.
     pub fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         let service = self.services.get(service)?;
         let ephemeral = match service.is_ephemeral() {
@@ -143,8 +143,8 @@ impl Registry {
 
     /// Returns whether a listed service is ephemeral or persistent; an empty service has the kind of its last
     /// instance. `None` for any other service.
-    pub fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    pub fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.service_kind(service)
-            .or_else(|| self.services.get(service).and_then(|service| service.was))
+            .or_else(|| self.services.get(service).and_then(|service| service.last_kind))
     }
 }

@@ -4,7 +4,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::super::bugs::{Bug, is_bug_enabled};
 use super::super::overlay::OperatorSettings;
-use super::super::record::{Body, Owner, Record};
+use super::super::record::{RecordBody, Owner, Record};
 use super::super::service::{Entry, Service};
 use super::super::stamp::{Stamp, StampClock};
 use super::listed::ServiceIndex;
@@ -21,7 +21,7 @@ impl Registry {
         endpoint: &Endpoint,
         owner: &Owner,
     ) -> Option<&Record> {
-        self.entry(service, endpoint)?.record(self.me, owner)
+        self.entry(service, endpoint)?.record(self.local_origin, owner)
     }
 
     /// Checks that a service accepts ephemeral instances. A persistent service accepts only updates to its existing
@@ -53,13 +53,13 @@ impl Registry {
         endpoint: &Endpoint,
         owner: &Owner,
     ) {
-        let me = self.me;
+        let me = self.local_origin;
         let entry = self
             .services
             .get_mut(service)
             .and_then(|service| service.entries.get_mut(endpoint));
         if let Some(record) = entry.and_then(|entry| entry.record_mut(me, owner)) {
-            record.heard_ms = now_ms;
+            record.last_activity_ms = now_ms;
         }
     }
 
@@ -70,7 +70,7 @@ impl Registry {
         service: &ServiceKey,
         endpoint: &Endpoint,
         owner: &Owner,
-        body: Body,
+        body: RecordBody,
     ) {
         let highest = self
             .entry(service, endpoint)
@@ -94,10 +94,10 @@ impl Registry {
         let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let mut shown = ViewUpdater {
-            listed: &mut self.listed,
+            index: &mut self.index,
             events: &mut self.events,
             clock: &mut self.clocks.lists,
-            restamped: (!self.is_alone).then_some(&mut self.restamped),
+            restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.edit_entry(now_ms, service, endpoint, stamp, edit);
     }
@@ -105,8 +105,8 @@ impl Registry {
     /// Raises the stamp of a service after a visible change and emits the event.
     pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
         if let Some(service) = self.services.get_mut(key) {
-            self.listed.on_service_changed(key);
-            let restamped = (!self.is_alone).then_some(&mut self.restamped);
+            self.index.on_service_changed(key);
+            let restamped = (!self.is_single_node).then_some(&mut self.restamped);
             self.events.push(bump_stamp(
                 &mut self.clocks.lists,
                 now_ms,
@@ -125,10 +125,10 @@ impl Registry {
 
     /// Removes the services of a bucket that have been empty since `before_ms` or longer and have no settings.
     pub(in crate::naming) fn remove_empty_services(&mut self, bucket: usize, before_ms: u64) {
-        let listed = &mut self.listed;
+        let listed = &mut self.index;
         self.services.retain_in_bucket(bucket, |service| {
             let idle = service.empty_since.is_some_and(|since| since <= before_ms);
-            if idle && service.was.take().is_some() {
+            if idle && service.last_kind.take().is_some() {
                 listed.set_listed(&service.key, service.is_listed());
             }
             !idle || !service.entries.is_empty() || service.overlay != OperatorSettings::default()
@@ -139,7 +139,7 @@ impl Registry {
 /// The parts of the registry that are updated on a visible change. They are borrowed separately from the services, so
 /// that a service is looked up only once.
 pub(in crate::naming) struct ViewUpdater<'a> {
-    pub(in crate::naming) listed: &'a mut ServiceIndex,
+    pub(in crate::naming) index: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
     pub(in crate::naming) clock: &'a mut StampClock,
     /// Services whose new stamps must be sent to peers; `None` if there are no peers.
@@ -157,13 +157,13 @@ impl ViewUpdater<'_> {
         edit: impl FnOnce(&mut Entry),
     ) {
         let (was_empty, instances) = (service.empty_since.is_some(), service.live);
-        let all_bytes = &mut self.listed.entry_bytes;
+        let all_bytes = &mut self.index.entry_bytes;
         let edited = service.edit_entry(endpoint, now_ms, |entry| {
-            *all_bytes -= entry.bytes();
+            *all_bytes -= entry.memory_bytes();
             edit(entry);
-            *all_bytes += entry.bytes();
+            *all_bytes += entry.memory_bytes();
         });
-        self.listed.instances = self.listed.instances + service.live - instances;
+        self.index.instances = self.index.instances + service.live - instances;
         let is_empty = service.empty_since.is_some();
         match (was_empty, is_empty) {
             (true, false) => self.events.push(RegistryEvent::Appeared(service.key.clone())),
@@ -175,10 +175,10 @@ impl ViewUpdater<'_> {
             _ => {}
         }
         if was_empty != is_empty {
-            self.listed.set_listed(&service.key, service.is_listed());
+            self.index.set_listed(&service.key, service.is_listed());
         }
-        if edited.differs {
-            self.listed.on_service_changed(&service.key);
+        if edited.is_changed {
+            self.index.on_service_changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
                 .push(bump_stamp(self.clock, now_ms, service, stamp, restamped));
@@ -203,7 +203,7 @@ fn bump_stamp(
         // The stamp must also exceed `at_least`, because another node may serve different content under that stamp.
         clock.next_stamp(now_ms, service.stamp.max(at_least))
     };
-    service.content = service.stamp;
+    service.content_stamp = service.stamp;
     if let Some(restamped) = restamped
         && !std::mem::replace(&mut service.is_restamped, true)
     {

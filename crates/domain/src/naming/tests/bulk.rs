@@ -18,7 +18,7 @@ fn large_origin_is_dropped_incrementally_and_not_advertised() {
     while b.drop_origin(2, LOCAL_ORIGIN) == DropProgress::More {
         steps += 1;
         assert_eq!(
-            b.complete_revision(LOCAL_ORIGIN),
+            b.contiguous_revision(LOCAL_ORIGIN),
             Revision::default(),
             "nobody takes what is left for all there is"
         );
@@ -55,12 +55,12 @@ fn tombstone_hiding_record_survives_bulk_drop() {
     replicate_changes(1, &b, &mut a);
     a.deregister(2, &service("covered"), &endpoint_with_port(1));
     replicate_changes(3, &a, &mut b);
-    let known = b.complete_revision(LOCAL_ORIGIN);
+    let known = b.contiguous_revision(LOCAL_ORIGIN);
     let mut dropped = b.drop_origin(4, LOCAL_ORIGIN);
     while dropped == DropProgress::More {
         dropped = b.drop_origin(4, LOCAL_ORIGIN);
     }
-    assert_eq!(dropped, DropProgress::Covering);
+    assert_eq!(dropped, DropProgress::TombstonesRemain);
     assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
     assert_eq!(visible_instances(&b, "covered"), []);
 }
@@ -68,7 +68,7 @@ fn tombstone_hiding_record_survives_bulk_drop() {
 #[test]
 fn many_deadlines_are_processed_incrementally() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register_instances(&mut registry, &Owner::Beats, 2_500);
+    register_instances(&mut registry, &Owner::Heartbeats, 2_500);
     let mut steps = 1;
     while registry.tick(15_000) {
         steps += 1;
@@ -81,13 +81,13 @@ fn many_deadlines_are_processed_incrementally() {
 #[test]
 fn deadline_renewal_applies_only_to_existing_visible_instances() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    register(&mut a, 0, &Owner::Beats, "s", 1);
-    register(&mut a, 0, &Owner::Beats, "s", 2);
+    register(&mut a, 0, &Owner::Heartbeats, "s", 1);
+    register(&mut a, 0, &Owner::Heartbeats, "s", 2);
     replicate_changes(1, &a, &mut b);
     b.deregister(2, &service("s"), &endpoint_with_port(2));
     replicate_changes(3, &b, &mut a);
     a.renew_deadlines(10_000);
-    register(&mut a, 12_000, &Owner::Beats, "s", 3);
+    register(&mut a, 12_000, &Owner::Heartbeats, "s", 3);
     let tick_until = |a: &mut Registry, to_ms: u64| {
         (0..=to_ms).step_by(100).for_each(|now| {
             a.tick(now);
@@ -204,10 +204,10 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
 fn replicated_records_use_capacity_and_are_never_rejected() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 100);
-    b.set_bytes_max(a.bytes() / 2);
+    b.set_memory_limit(a.memory_bytes() / 2);
     assert!(b.remaining_capacity(0) >= 50);
     replicate_changes(1, &a, &mut b);
-    assert_eq!((b.instance_count(), b.bytes()), (100, a.bytes()));
+    assert_eq!((b.instance_count(), b.memory_bytes()), (100, a.memory_bytes()));
     assert_eq!((b.remaining_capacity(0), b.remaining_capacity(3)), (0, 3));
     register(&mut b, 2, &connection("d"), "s0", 99);
     assert_eq!(
@@ -222,8 +222,8 @@ fn replicated_records_use_capacity_and_are_never_rejected() {
 #[test]
 fn metadata_counts_towards_memory_while_instance_exists() {
     let mut a = registry(LOCAL_ORIGIN);
-    register(&mut a, 0, &Owner::Beats, "s", 1);
-    let before = a.bytes();
+    register(&mut a, 0, &Owner::Heartbeats, "s", 1);
+    let before = a.memory_bytes();
     let described = Instance {
         metadata: [("methods", "m".repeat(1_000).as_str())].into_iter().collect(),
         ..Instance::default()
@@ -237,7 +237,7 @@ fn metadata_counts_towards_memory_while_instance_exists() {
         true,
     );
     assert_eq!(registered, Ok(()));
-    assert!(a.bytes() > before + 1_400);
+    assert!(a.memory_bytes() > before + 1_400);
     a.disconnect(1, &"c".into());
-    assert_eq!(a.bytes(), before);
+    assert_eq!(a.memory_bytes(), before);
 }

@@ -24,10 +24,10 @@ impl State {
         let before = before.map(rows::read_task).transpose()?;
         if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
-                if let Err(refusal) =
+                if let Err(rejection) =
                     before.check_replacement(&task, Feature::SyncOptions.is_enabled_at_level(self.level))
                 {
-                    return Ok(Outcome::FollowRefused(refusal));
+                    return Ok(Outcome::FollowRefused(rejection));
                 }
                 task.confirmed = before.confirmed;
             }
@@ -39,17 +39,17 @@ impl State {
                 note.is_none_or(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)
             };
             return match edit {
-                SyncEdit::Note(notes)
+                SyncEdit::PutRecords(notes)
                     if Feature::SyncBase.is_enabled_at_level(self.level) && notes.iter().all(is_base) =>
                 {
                     put_sync_records(pending, notes)
                 }
-                _ => Ok(Outcome::FollowRefused(SyncEditRejection::Nothing)),
+                _ => Ok(Outcome::FollowRefused(SyncEditRejection::NoTask)),
             };
         };
         match edit {
             SyncEdit::Begin(_) => {}
-            SyncEdit::Turn(phase) => {
+            SyncEdit::SetPhase(phase) => {
                 task.phase = phase;
                 return put_task(pending, &task, &report);
             }
@@ -58,7 +58,7 @@ impl State {
                 return put_task(pending, &task, &report);
             }
             SyncEdit::Report(report) => return put_task(pending, &task, &report),
-            SyncEdit::Note(notes) => return put_sync_records(pending, notes),
+            SyncEdit::PutRecords(notes) => return put_sync_records(pending, notes),
             SyncEdit::Copy(copies) => put_synced_instances(pending, copies, index)?,
             SyncEdit::End => {
                 // Since level 5, the sync records outlive the task and serve as the sync base.
@@ -70,7 +70,7 @@ impl State {
                     }
                 }
                 pending.write(rows::SYNC_TASK, rows::task_key(), None)?;
-                pending.followed = Some(None);
+                pending.sync_task = Some(None);
             }
         }
         Ok(Outcome::FollowDone)
@@ -83,17 +83,17 @@ fn put_synced_instances(
     copies: Vec<(ServiceKey, Endpoint, Option<Registered>)>,
     index: Index,
 ) -> Result<(), ApplyError> {
-    for (service, endpoint, set) in copies {
+    for (service, endpoint, value) in copies {
         let key = naming::endpoint_key(&service, &endpoint);
         pending.write(
             rows::SYNCED_INSTANCES,
             key,
-            set.as_ref().map(naming::encode_instance),
+            value.as_ref().map(naming::encode_instance),
         )?;
         let copy = ReplicatedNamingValue::Copy {
             service,
             endpoint,
-            set,
+            value,
         };
         pending.emit_naming_event(copy, index);
     }
@@ -120,6 +120,6 @@ fn put_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Resu
         rows::task_key(),
         Some(rows::encode_task(task, report)),
     )?;
-    pending.followed = Some(Some(Arc::new(task.clone())));
+    pending.sync_task = Some(Some(Arc::new(task.clone())));
     Ok(Outcome::FollowDone)
 }

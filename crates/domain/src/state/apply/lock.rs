@@ -20,25 +20,25 @@ impl State {
         match edit {
             LockEdit::Acquire {
                 lock: key,
-                asker,
+                requester,
                 lease_ms,
                 wait_ms,
             } => self.change_lock(pending, &key, index, |lock| {
-                lock.acquire(key.kind, asker, lease_ms, wait_ms, index.0)
+                lock.acquire(key.kind, requester, lease_ms, wait_ms, index.0)
             }),
             LockEdit::Release { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
                 lock.release(key.kind, &owner, index.0)
             }),
             LockEdit::Renew {
                 lock: key,
-                asker,
+                requester,
                 lease_ms,
-            } => self.change_lock(pending, &key, index, |lock| lock.renew(asker, lease_ms, index.0)),
-            LockEdit::Leave { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
+            } => self.change_lock(pending, &key, index, |lock| lock.renew(requester, lease_ms, index.0)),
+            LockEdit::CancelWait { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
                 lock.cancel_wait(&owner, index.0);
                 LockOutcome::Done
             }),
-            LockEdit::End(ends) => {
+            LockEdit::Expire(ends) => {
                 for (key, since) in ends {
                     let _done = self.change_lock(pending, &key, index, |lock| {
                         lock.expire(since, index.0);
@@ -61,9 +61,9 @@ impl State {
         let before = pending.read(rows::LOCKS, row_key.clone())?;
         let before = before.map(rows::read_lock).transpose()?.unwrap_or_default();
         let mut lock = before.clone();
-        let answer = change(&mut lock);
+        let response = change(&mut lock);
         if lock == before {
-            return Ok(answer);
+            return Ok(response);
         }
         if before.is_unused() && self.locks >= LOCKS_MAX {
             return Ok(LockOutcome::Refused(LockRejection::TooMany));
@@ -76,6 +76,6 @@ impl State {
             lock: Arc::new(lock),
             index,
         });
-        Ok(answer)
+        Ok(response)
     }
 }

@@ -24,8 +24,8 @@ impl State {
             .get_or_insert_with(|| self.reader.current_namespaces().as_ref().clone());
         let digest = |all: &Namespaces| all.get(id).map(|row| Digest::of_namespace(id, row));
         let before = digest(namespaces);
-        if let Err(refusal) = change(namespaces) {
-            return Outcome::NamespaceRefused(refusal);
+        if let Err(rejection) = change(namespaces) {
+            return Outcome::NamespaceRefused(rejection);
         }
         pending.digest -= before.unwrap_or_default();
         pending.digest += digest(namespaces).unwrap_or_default();

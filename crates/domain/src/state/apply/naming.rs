@@ -141,14 +141,14 @@ impl State {
                 value,
                 expected,
             } => self.put_switch(pending, name, value, expected, index),
-            NamingCommand::ServiceCreate { service, set } => {
+            NamingCommand::ServiceCreate { service, settings } => {
                 if self.has_instances(pending, &service)? || self.service(pending, &service)?.is_some() {
                     return Ok(Outcome::NamingRefused(ServiceRejection::Exists));
                 }
-                write_service(pending, service, set, index)?;
+                write_service(pending, service, settings, index)?;
                 Ok(Outcome::NamingDone)
             }
-            NamingCommand::ServicePut { service, set } => self.put_service(pending, service, set, index),
+            NamingCommand::ServicePut { service, settings } => self.put_service(pending, service, settings, index),
             NamingCommand::ServiceRemove(service) => {
                 if self.has_instances(pending, &service)? {
                     return Ok(Outcome::NamingRefused(ServiceRejection::NotEmpty));
@@ -162,9 +162,9 @@ impl State {
             NamingCommand::ClusterPut {
                 service,
                 cluster,
-                set,
+                settings,
                 ephemeral,
-            } => self.put_cluster(pending, service, cluster, set, ephemeral, index),
+            } => self.put_cluster(pending, service, cluster, settings, ephemeral, index),
             NamingCommand::OverridePut {
                 service,
                 endpoints,
@@ -283,7 +283,7 @@ impl State {
         pending: &mut PendingChanges,
         service: ServiceKey,
         cluster: Arc<str>,
-        set: ClusterMetadata,
+        value: ClusterMetadata,
         ephemeral: bool,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
@@ -301,13 +301,13 @@ impl State {
         // index and skips services that have changed.
         write_service(pending, service.clone(), settings, index)?;
         let key = rows::cluster_key(&service, &cluster);
-        pending.write(rows::CLUSTERS, key, Some(rows::encode_cluster(&set)))?;
-        let set = Some(set);
+        pending.write(rows::CLUSTERS, key, Some(rows::encode_cluster(&value)))?;
+        let value = Some(value);
         pending.emit_naming_event(
             ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
-                set,
+                value,
             },
             index,
         );
@@ -328,7 +328,7 @@ impl State {
             let before = self.instance_override(pending, service, &endpoint)?;
             let before = before.map(|(set, _)| set).unwrap_or_default();
             let is_over = |now_ms| before.until_ms.is_some_and(|until_ms| until_ms <= now_ms);
-            if patch.over_ms.is_some_and(|now_ms| !is_over(now_ms)) {
+            if patch.if_expired_by_ms.is_some_and(|now_ms| !is_over(now_ms)) {
                 continue;
             }
             let mut after = before.with_patch(patch);
@@ -337,7 +337,7 @@ impl State {
             let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
             if Feature::InstanceRelease.is_enabled_at_level(self.level)
                 && is_put_back
-                && !may_be_stored_disabled(pending, service, &endpoint)?
+                && !may_stay_offline_without_override(pending, service, &endpoint)?
             {
                 after.enabled = None;
             }
@@ -399,20 +399,20 @@ impl State {
         }
         for key in pending.naming.keys(&self.tables, rows::CLUSTERS, &parts)? {
             let (service, cluster) = rows::read_cluster_key(&key)?;
-            let (cluster, set) = (Arc::from(cluster), None);
+            let (cluster, value) = (Arc::from(cluster), None);
             pending.write(rows::CLUSTERS, key, None)?;
             pending.emit_naming_event(
                 ReplicatedNamingValue::Cluster {
                     service,
                     cluster,
-                    set,
+                    value,
                 },
                 index,
             );
         }
         pending.write(rows::SERVICES, service.as_bytes().to_vec(), None)?;
-        let (service, set) = (service.clone(), None);
-        pending.emit_naming_event(ReplicatedNamingValue::Service { service, set }, index);
+        let (service, value) = (service.clone(), None);
+        pending.emit_naming_event(ReplicatedNamingValue::Service { service, value }, index);
         Ok(())
     }
 
@@ -459,13 +459,13 @@ impl State {
 fn write_service(
     pending: &mut PendingChanges,
     service: ServiceKey,
-    set: ServiceMetadata,
+    value: ServiceMetadata,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = service.as_bytes().to_vec();
-    pending.write(rows::SERVICES, key, Some(rows::encode_service(&set, index)))?;
-    let set = Some(set);
-    pending.emit_naming_event(ReplicatedNamingValue::Service { service, set }, index);
+    pending.write(rows::SERVICES, key, Some(rows::encode_service(&value, index)))?;
+    let value = Some(value);
+    pending.emit_naming_event(ReplicatedNamingValue::Service { service, value }, index);
     Ok(())
 }
 
@@ -473,16 +473,16 @@ fn write_instance(
     pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
-    set: Option<StoredInstance>,
+    value: Option<StoredInstance>,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    pending.write(rows::INSTANCES, key, set.as_ref().map(rows::encode_instance))?;
+    pending.write(rows::INSTANCES, key, value.as_ref().map(rows::encode_instance))?;
     pending.emit_naming_event(
         ReplicatedNamingValue::Instance {
             service,
             endpoint,
-            set,
+            value,
         },
         index,
     );
@@ -493,17 +493,17 @@ fn write_override(
     pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
-    set: Option<InstanceOverride>,
+    value: Option<InstanceOverride>,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    let row = set.as_ref().map(|set| rows::encode_instance_override(set, index));
+    let row = value.as_ref().map(|value| rows::encode_instance_override(value, index));
     pending.write(rows::OVERRIDES, key, row)?;
     pending.emit_naming_event(
         ReplicatedNamingValue::Override {
             service,
             endpoint,
-            set,
+            value,
         },
         index,
     );
@@ -512,7 +512,7 @@ fn write_override(
 
 /// Whether an instance could stay offline without an override. An instance synced from a remote registry inherits
 /// operator changes.
-fn may_be_stored_disabled(
+fn may_stay_offline_without_override(
     pending: &mut PendingChanges,
     service: &ServiceKey,
     endpoint: &Endpoint,

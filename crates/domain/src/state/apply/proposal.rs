@@ -23,7 +23,7 @@ use crate::state::{Feature, State, audit};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Approval {
     /// No rule requires approval.
-    Needless,
+    NotRequired,
     /// A rule requires approval, but the author declared an emergency.
     Emergency,
     /// A rule requires approval, which is missing.
@@ -63,14 +63,14 @@ impl State {
         author: Option<&Author>,
     ) -> Approval {
         if !self.rules.command_requires_approval(command) {
-            return Approval::Needless;
+            return Approval::NotRequired;
         }
         let Some(author) = author else {
             return Approval::Missing;
         };
-        let is_emergency = match author.standing {
+        let is_emergency = match author.author_type {
             // Changes synced from a remote registry bypass the rules, because that registry enforces its own.
-            AuthorType::Follower => return Approval::Needless,
+            AuthorType::SyncWorker => return Approval::NotRequired,
             AuthorType::Program => false,
             AuthorType::Person => {
                 let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
@@ -135,7 +135,7 @@ impl State {
             name: &author.user,
             account,
             address: &author.address,
-            is_person: author.standing == AuthorType::Person && created.is_some(),
+            is_person: author.author_type == AuthorType::Person && created.is_some(),
             since: created
                 .max(login.map(rows::read_credential_index))
                 .unwrap_or_default(),
@@ -162,8 +162,8 @@ impl State {
                 edit => self.change_proposal(pending, edit, (configs, texts), who, index),
             };
         };
-        if let Err(refusal) = self.proposals.check_open_limit(who.name, account) {
-            return Ok(Outcome::ProposalRefused(refusal));
+        if let Err(rejection) = self.proposals.check_open_limit(who.name, account) {
+            return Ok(Outcome::ProposalRefused(rejection));
         }
         let mut proposal = Proposal::open(index.0, reason, configs, who);
         if let Some(wanted) = &rules {
@@ -218,7 +218,7 @@ impl State {
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
                 match self.publish_proposal(pending, &mut proposal, revision, is_due, who, index)? {
-                    Some(refused) => return Ok(refused),
+                    Some(rejected) => return Ok(rejected),
                     None => Ok(()),
                 }
             }
@@ -248,8 +248,8 @@ impl State {
             }
             edit => apply_proposal_edit(&mut proposal, edit, who, index),
         };
-        if let Err(refusal) = changed {
-            return Ok(Outcome::ProposalRefused(refusal));
+        if let Err(rejection) = changed {
+            return Ok(Outcome::ProposalRefused(rejection));
         }
         if has_texts {
             pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(texts))?;
@@ -275,7 +275,7 @@ impl State {
             Some(rows::encode_proposal(proposal)),
         )?;
         self.proposals.record_proposal(proposal);
-        pending.has_proposed = true;
+        pending.proposals_changed = true;
         Ok(())
     }
 
@@ -375,9 +375,9 @@ impl State {
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
         let checked = proposal.check_open_revision(Some(revision));
-        if let Err(refusal) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
+        if let Err(rejection) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
         {
-            return Ok(Some(Outcome::ProposalRefused(refusal)));
+            return Ok(Some(Outcome::ProposalRefused(rejection)));
         }
         let schedule = proposal.schedule.clone().filter(|_| is_due);
         let by = schedule.map_or_else(|| who.name.to_owned(), |schedule| schedule.user);
@@ -398,7 +398,7 @@ impl State {
                 let put =
                     super::resource::with_publish_time(pending, rows::read_resource(texts)?, who.now_ms)?;
                 let put = Command::Resource(Box::new(put));
-                self.execute_and_audit(pending, put, Some(author), Approval::Needless, index)?
+                self.execute_and_audit(pending, put, Some(author), Approval::NotRequired, index)?
             }
             None => self.publish_steps(pending, proposal, rows::read_contents(texts)?, who, index)?,
         };
@@ -419,12 +419,12 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
             if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref()) {
-                let reason = BatchStepError::Unexpected;
+                let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });
             }
             if proposed.after != 0 {
                 step.expected = Md5::from_hex(&proposed.old_md5)
-                    .map_or(StepPrecondition::Nothing, StepPrecondition::Content);
+                    .map_or(StepPrecondition::Absent, StepPrecondition::Content);
             }
             annotate_step(step, proposal, who);
         }
@@ -448,7 +448,7 @@ impl State {
             return Err(ProposalError::Superseded);
         }
         self.query_approvers(pending, now_ms, |people| {
-            if !proposal.current_approvals(&self.rules, people).are_enough() {
+            if !proposal.current_approvals(&self.rules, people).meets_required_count() {
                 return Err(ProposalError::NotApproved);
             }
             match is_due && !proposal.scheduler_may_publish(people) {
@@ -472,7 +472,7 @@ impl State {
         let row = (!stored.is_empty()).then(|| rows::encode_rules(&stored));
         pending.write(rows::APPROVAL_RULES, namespace.as_str().as_bytes().to_vec(), row)?;
         self.rules.set(namespace, stored);
-        pending.has_proposed = true;
+        pending.proposals_changed = true;
         Ok(Outcome::ProposalDone(0))
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn audit_target(
                 _ => None,
             })
         }
-        Command::Follow(edit) if matches!(**edit, SyncEdit::Turn(_) | SyncEdit::Confirm) => {
+        Command::Follow(edit) if matches!(**edit, SyncEdit::SetPhase(_) | SyncEdit::Confirm) => {
             let row = pending.read(follow::SYNC_TASK, follow::task_key())?;
             let stored = row.map(follow::read_task).transpose()?;
             stored.map(|(task, _)| task.address())

@@ -11,12 +11,12 @@ use crate::access::{
 use crate::kinds::StoredKind;
 
 /// Returns whether the change requires feature level 3.
-pub(super) fn requires_feature_level_3(edit: &DirectoryEdit) -> bool {
+pub(super) fn uses_external_accounts(edit: &DirectoryEdit) -> bool {
     matches!(
         edit,
         DirectoryEdit::ChangeSecrets(_)
-            | DirectoryEdit::ForgetSecrets(_)
-            | DirectoryEdit::CompanyLogin(_)
+            | DirectoryEdit::PruneSecrets(_)
+            | DirectoryEdit::ExternalLogin(_)
             | DirectoryEdit::Link { .. }
             | DirectoryEdit::LockUser { .. }
             | DirectoryEdit::Grant { is_mapped: true, .. }
@@ -28,7 +28,7 @@ pub(super) fn removed_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
     match edit {
         DirectoryEdit::DeleteUser(_)
         | DirectoryEdit::LockUser { locked: true, .. }
-        | DirectoryEdit::CompanyAnswer { login_ms: None, .. } => Some(StoredKind::User),
+        | DirectoryEdit::AccountStatus { login_ms: None, .. } => Some(StoredKind::User),
         DirectoryEdit::Unbind { .. } | DirectoryEdit::DeleteRole(_) => Some(StoredKind::Role),
         DirectoryEdit::Revoke { .. } => Some(StoredKind::Permission),
         DirectoryEdit::RevokeToken(_) => Some(StoredKind::Token),
@@ -53,7 +53,7 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
         is_mapped: false,
     };
     let edit = match edit {
-        DirectoryEdit::Begin { user, password } => Wire::Begin(with_password(user, password, false)),
+        DirectoryEdit::CreateFirstAdmin { user, password } => Wire::Begin(with_password(user, password, false)),
         DirectoryEdit::CreateUser { user, password } => {
             Wire::CreateUser(with_password(user, password, false))
         }
@@ -80,14 +80,14 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
             resource,
             actions,
         } => Wire::Revoke(permission(role, resource, *actions)),
-        DirectoryEdit::KeepSecret(secret) => Wire::KeepSecret(secret.to_string()),
+        DirectoryEdit::InitSecret(secret) => Wire::KeepSecret(secret.to_string()),
         DirectoryEdit::RequireLogins(required) => Wire::RequireLogins(*required),
         DirectoryEdit::CreateToken { name, token } => Wire::CreateToken(api_token_to_wire(name, token)),
         DirectoryEdit::RevokeToken(name) => Wire::RevokeToken(name.to_string()),
         DirectoryEdit::ChangeSecrets(change) => Wire::ChangeSecrets(secrets_to_wire(change)),
-        DirectoryEdit::ForgetSecrets(now_s) => Wire::ForgetSecrets(*now_s),
-        DirectoryEdit::CompanyLogin(login) => Wire::CompanyLogin(login_to_wire(login)),
-        DirectoryEdit::CompanyAnswer { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
+        DirectoryEdit::PruneSecrets(now_s) => Wire::ForgetSecrets(*now_s),
+        DirectoryEdit::ExternalLogin(login) => Wire::CompanyLogin(login_to_wire(login)),
+        DirectoryEdit::AccountStatus { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
             account: Some(account_to_wire(account)),
             login_ms: *login_ms,
         }),
@@ -105,11 +105,11 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
 
 fn login_to_wire(login: &ExternalLogin) -> wire::CompanyLogin {
     wire::CompanyLogin {
-        account: Some(account_to_wire(&login.company.account)),
+        account: Some(account_to_wire(&login.external.account)),
         user: login.user.to_string(),
-        roles: login.company.roles.iter().map(ToString::to_string).collect(),
-        lacks_groups: login.company.lacks_groups,
-        now_ms: login.company.login_ms,
+        roles: login.external.roles.iter().map(ToString::to_string).collect(),
+        lacks_groups: login.external.groups_missing,
+        now_ms: login.external.login_ms,
     }
 }
 
@@ -127,8 +127,8 @@ fn api_token_to_wire(name: &str, token: &ApiToken) -> wire::ApiToken {
 fn secrets_to_wire(change: &SecretsChange) -> wire::TokenSecrets {
     wire::TokenSecrets {
         cluster: change.cluster.to_string(),
-        made: change.made.to_string(),
-        set: change.set.iter().map(ToString::to_string).collect(),
+        made: change.generated.to_string(),
+        set: change.configured.iter().map(ToString::to_string).collect(),
         until_s: change.until_s,
     }
 }
@@ -165,19 +165,19 @@ fn external_login_from_wire(login: wire::CompanyLogin) -> Result<ExternalLogin, 
         .map(|role| Ok(name_from_wire(role)?.into()));
     Ok(ExternalLogin {
         user: name_from_wire(login.user)?,
-        company: ExternalUser {
+        external: ExternalUser {
             account: account_from_wire(login.account)?,
             roles: roles.collect::<Result<_, CommandError>>()?,
-            lacks_groups: login.lacks_groups,
+            groups_missing: login.lacks_groups,
             login_ms: login.now_ms,
-            has_left: false,
+            is_deactivated: false,
         },
     })
 }
 
 pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, CommandError> {
     Ok(match edit.edit.ok_or(CommandError::Kind)? {
-        Wire::Begin(begin) => DirectoryEdit::Begin {
+        Wire::Begin(begin) => DirectoryEdit::CreateFirstAdmin {
             user: name_from_wire(begin.user)?,
             password: PasswordHash::from_stored_hash(&begin.password),
         },
@@ -211,7 +211,7 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, Command
             role: name_from_wire(revoke.role)?,
             resource: name_from_wire(revoke.resource)?,
         },
-        Wire::KeepSecret(secret) => DirectoryEdit::KeepSecret(name_from_wire(secret)?),
+        Wire::KeepSecret(secret) => DirectoryEdit::InitSecret(name_from_wire(secret)?),
         Wire::RequireLogins(required) => DirectoryEdit::RequireLogins(required),
         Wire::CreateToken(token) => create_token_edit_from_wire(token)?,
         Wire::RevokeToken(token) => DirectoryEdit::RevokeToken(name_from_wire(token)?),
@@ -220,19 +220,19 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, Command
         }
         Wire::ChangeSecrets(change) => DirectoryEdit::ChangeSecrets(SecretsChange {
             cluster: name_from_wire(change.cluster)?,
-            made: secret_from_wire(change.made)?,
-            set: change
+            generated: secret_from_wire(change.made)?,
+            configured: change
                 .set
                 .into_iter()
                 .map(secret_from_wire)
                 .collect::<Result<_, _>>()?,
             until_s: change.until_s,
         }),
-        Wire::ForgetSecrets(now_s) => DirectoryEdit::ForgetSecrets(now_s),
-        Wire::CompanyLogin(login) => DirectoryEdit::CompanyLogin(external_login_from_wire(login)?),
-        Wire::CompanyAnswer(answer) => DirectoryEdit::CompanyAnswer {
-            account: account_from_wire(answer.account)?,
-            login_ms: answer.login_ms,
+        Wire::ForgetSecrets(now_s) => DirectoryEdit::PruneSecrets(now_s),
+        Wire::CompanyLogin(login) => DirectoryEdit::ExternalLogin(external_login_from_wire(login)?),
+        Wire::CompanyAnswer(response) => DirectoryEdit::AccountStatus {
+            account: account_from_wire(response.account)?,
+            login_ms: response.login_ms,
         },
         Wire::Link(link) => DirectoryEdit::Link {
             user: name_from_wire(link.user)?,
@@ -289,7 +289,7 @@ mod tests {
     fn all_edits() -> Vec<DirectoryEdit> {
         let (user, role, password) = ("ann", "readers", PasswordHash::from_stored_hash("$2a$10$x"));
         vec![
-            DirectoryEdit::Begin {
+            DirectoryEdit::CreateFirstAdmin {
                 user: user.into(),
                 password: password.clone(),
             },
@@ -323,7 +323,7 @@ mod tests {
                 resource: "dev:*:*".into(),
                 actions: Actions::Read,
             },
-            DirectoryEdit::KeepSecret("c2VjcmV0".into()),
+            DirectoryEdit::InitSecret("c2VjcmV0".into()),
             DirectoryEdit::RequireLogins(true),
             DirectoryEdit::CreateToken {
                 name: "prometheus".into(),
@@ -338,19 +338,19 @@ mod tests {
             DirectoryEdit::RevokeToken("prometheus".into()),
             DirectoryEdit::ChangeSecrets(SecretsChange {
                 cluster: "1f".into(),
-                made: "bWFkZQ==".into(),
-                set: vec!["c2V0".into()],
+                generated: "bWFkZQ==".into(),
+                configured: vec!["c2V0".into()],
                 until_s: 10,
             }),
-            DirectoryEdit::ForgetSecrets(11),
-            DirectoryEdit::CompanyLogin(ExternalLogin {
+            DirectoryEdit::PruneSecrets(11),
+            DirectoryEdit::ExternalLogin(ExternalLogin {
                 user: user.into(),
-                company: ExternalUser {
+                external: ExternalUser {
                     account: account(),
                     roles: [role.into()].into(),
-                    lacks_groups: true,
+                    groups_missing: true,
                     login_ms: 12,
-                    has_left: false,
+                    is_deactivated: false,
                 },
             }),
             DirectoryEdit::Link {
@@ -393,7 +393,7 @@ mod tests {
             ..Author::default()
         };
         for edit in all_edits() {
-            let is_new = requires_feature_level_3(&edit);
+            let is_new = uses_external_accounts(&edit);
             let command = Command::Access(Box::new(edit));
             let bytes = command.encode_with_author(Some(&author), operation, 1);
             let envelope = Envelope::decode(&bytes).expect("an envelope");

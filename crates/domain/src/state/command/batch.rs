@@ -18,8 +18,8 @@ pub(in crate::state) fn to_wire(steps: &[Step]) -> wire::ConfigBatch {
             StepChange::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
         }),
         expected: match step.expected {
-            StepPrecondition::Anything => None,
-            StepPrecondition::Nothing => Some(Bytes::new()),
+            StepPrecondition::Any => None,
+            StepPrecondition::Absent => Some(Bytes::new()),
             StepPrecondition::Content(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
         },
     };
@@ -39,7 +39,7 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
     let change = match step.change.ok_or(CommandError::Kind)? {
         Wire::Put(put) => {
             let publish = publish_from_wire(*put)?;
-            if publish.expectation != PublishPrecondition::None || !publish.earlier.is_empty() {
+            if publish.precondition != PublishPrecondition::None || !publish.imported_history.is_empty() {
                 return Err(CommandError::Malformed(
                     "unexpected field in a publish step of a batch",
                 ));
@@ -49,8 +49,8 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
         Wire::Remove(removal) => StepChange::Remove(removal_from_wire(*removal)?),
     };
     let expected = match step.expected.as_deref() {
-        None => StepPrecondition::Anything,
-        Some([]) => StepPrecondition::Nothing,
+        None => StepPrecondition::Any,
+        Some([]) => StepPrecondition::Absent,
         Some(md5) => StepPrecondition::Content(md5_from_wire(md5)?),
     };
     Ok(Step { change, expected })

@@ -19,9 +19,9 @@ use crate::model::{Endpoint, Md5, ServiceKey};
 pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
     let edit = match edit {
         SyncEdit::Begin(task) => Wire::Begin(task_to_wire(task)),
-        SyncEdit::Turn(phase) => Wire::Turn(phase_to_wire(*phase).into()),
+        SyncEdit::SetPhase(phase) => Wire::Turn(phase_to_wire(*phase).into()),
         SyncEdit::Confirm => Wire::Confirm(true),
-        SyncEdit::Note(notes) => Wire::Notes(wire::FollowNotes {
+        SyncEdit::PutRecords(notes) => Wire::Notes(wire::FollowNotes {
             notes: notes.iter().map(sync_entry_to_wire).collect(),
         }),
         SyncEdit::Copy(copies) => Wire::Copies(wire::FollowCopies {
@@ -36,16 +36,16 @@ pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
 pub(super) fn from_wire(edit: wire::FollowEdit) -> Result<SyncEdit, CommandError> {
     Ok(match edit.edit.ok_or(CommandError::Kind)? {
         Wire::Begin(task) => SyncEdit::Begin(task_from_wire(task)?),
-        Wire::Turn(phase) => SyncEdit::Turn(phase_from_wire(phase)?),
+        Wire::Turn(phase) => SyncEdit::SetPhase(phase_from_wire(phase)?),
         Wire::Confirm(_) => SyncEdit::Confirm,
-        Wire::Notes(notes) => SyncEdit::Note(convert_each(notes.notes, sync_entry_from_wire)?),
-        Wire::Copies(copies) => SyncEdit::Copy(convert_each(copies.copies, synced_instance_from_wire)?),
-        Wire::Report(report) => SyncEdit::Report(checked_string(report)?),
+        Wire::Notes(notes) => SyncEdit::PutRecords(convert_batch(notes.notes, sync_entry_from_wire)?),
+        Wire::Copies(copies) => SyncEdit::Copy(convert_batch(copies.copies, synced_instance_from_wire)?),
+        Wire::Report(report) => SyncEdit::Report(check_string_length(report)?),
         Wire::End(_) => SyncEdit::End,
     })
 }
 
-fn convert_each<W, T>(
+fn convert_batch<W, T>(
     list: Vec<W>,
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
@@ -55,7 +55,7 @@ fn convert_each<W, T>(
     list.into_iter().map(one).collect()
 }
 
-fn checked_string(text: String) -> Result<Box<str>, CommandError> {
+fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
     if text.len() > SYNC_STRING_BYTES_MAX {
         return Err(CommandError::Malformed("a sync field is too long"));
     }
@@ -67,7 +67,7 @@ pub(in crate::state) fn task_to_wire(task: &SyncTask) -> wire::FollowTask {
         url: task.url.to_string(),
         user: task.user.to_string(),
         password: task.password.to_string(),
-        ours_decides: task.decides == Side::Ours,
+        ours_decides: task.conflict_winner == Side::Local,
         namespaces: task.namespaces.iter().map(|id| id.as_str().to_owned()).collect(),
         phase: phase_to_wire(task.phase).into(),
         confirmed: task.confirmed,
@@ -79,20 +79,20 @@ pub(in crate::state) fn task_to_wire(task: &SyncTask) -> wire::FollowTask {
 
 pub(in crate::state) fn task_from_wire(task: wire::FollowTask) -> Result<SyncTask, CommandError> {
     Ok(SyncTask {
-        url: checked_string(task.url)?,
-        user: checked_string(task.user)?,
-        password: checked_string(task.password)?,
-        decides: if task.ours_decides {
-            Side::Ours
+        url: check_string_length(task.url)?,
+        user: check_string_length(task.user)?,
+        password: check_string_length(task.password)?,
+        conflict_winner: if task.ours_decides {
+            Side::Local
         } else {
-            Side::Theirs
+            Side::Remote
         },
-        namespaces: convert_each(task.namespaces, |id| namespace_from_wire(&id))?,
+        namespaces: convert_batch(task.namespaces, |id| namespace_from_wire(&id))?,
         phase: phase_from_wire(task.phase)?,
         confirmed: task.confirmed,
         is_read_only: task.read_only,
         decrypts: task.decrypts,
-        bases: convert_each(task.bases, |id| Ok(RegistryId(id)))?,
+        bases: convert_batch(task.bases, |id| Ok(RegistryId(id)))?,
     })
 }
 
@@ -163,16 +163,16 @@ fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncR
 pub(in crate::state) fn sync_record_to_wire(note: &SyncRecord) -> wire::FollowMemory {
     let bytes = |md5: &Md5| Bytes::copy_from_slice(md5.as_bytes());
     match note {
-        SyncRecord::Made => wire::FollowMemory::default(),
-        SyncRecord::Agreed {
-            agreed,
-            lost,
+        SyncRecord::RemoteCopy => wire::FollowMemory::default(),
+        SyncRecord::InSync {
+            md5s,
+            loser_md5,
             registry,
         } => wire::FollowMemory {
             registry: registry.0,
-            theirs: bytes(&agreed.theirs),
-            ours: bytes(&agreed.ours),
-            lost: lost.as_ref().map(bytes).unwrap_or_default(),
+            theirs: bytes(&md5s.remote),
+            ours: bytes(&md5s.local),
+            lost: loser_md5.as_ref().map(bytes).unwrap_or_default(),
         },
     }
 }
@@ -181,15 +181,15 @@ pub(in crate::state) fn sync_record_from_wire(
     memory: wire::FollowMemory,
 ) -> Result<SyncRecord, CommandError> {
     if memory == wire::FollowMemory::default() {
-        return Ok(SyncRecord::Made);
+        return Ok(SyncRecord::RemoteCopy);
     }
     let lost = (!memory.lost.is_empty()).then(|| md5_from_wire(&memory.lost));
-    Ok(SyncRecord::Agreed {
-        agreed: BaseMd5s {
-            theirs: md5_from_wire(&memory.theirs)?,
-            ours: md5_from_wire(&memory.ours)?,
+    Ok(SyncRecord::InSync {
+        md5s: BaseMd5s {
+            remote: md5_from_wire(&memory.theirs)?,
+            local: md5_from_wire(&memory.ours)?,
         },
-        lost: lost.transpose()?,
+        loser_md5: lost.transpose()?,
         registry: RegistryId(memory.registry),
     })
 }
@@ -230,15 +230,15 @@ mod tests {
             Endpoint::new("10.0.0.1", 80, "c"),
         );
         let agreed = BaseMd5s {
-            theirs: Md5([1; 16]),
-            ours: Md5([2; 16]),
+            remote: Md5([1; 16]),
+            local: Md5([2; 16]),
         };
         let lost = Some(Md5([3; 16]));
         let task = SyncTask {
             url: "http://10.0.0.9:8848".into(),
             user: "u".into(),
             password: "p".into(),
-            decides: Side::Ours,
+            conflict_winner: Side::Local,
             namespaces: vec![NamespaceId::default(), dev.clone()],
             phase: SyncPhase::Paused,
             confirmed: 3,
@@ -254,9 +254,9 @@ mod tests {
         let config = SyncKey::Config(ConfigKey::new(&dev, "g", "a"));
         for edit in [
             SyncEdit::Begin(task),
-            SyncEdit::Turn(SyncPhase::Dropping),
+            SyncEdit::SetPhase(SyncPhase::Dropping),
             SyncEdit::Confirm,
-            SyncEdit::Note(vec![
+            SyncEdit::PutRecords(vec![
                 (
                     config.clone(),
                     Some(SyncRecord::from_sync_base(agreed, RegistryId(7))),
@@ -274,7 +274,7 @@ mod tests {
                 ),
                 (
                     SyncKey::Copy(service.clone(), endpoint.clone()),
-                    Some(SyncRecord::Made),
+                    Some(SyncRecord::RemoteCopy),
                 ),
                 (config, None),
             ]),

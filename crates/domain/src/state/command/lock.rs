@@ -16,27 +16,27 @@ pub(super) fn to_wire(edit: &LockEdit) -> wire::LockEdit {
     let edit = match edit {
         LockEdit::Acquire {
             lock,
-            asker,
+            requester,
             lease_ms,
             wait_ms,
         } => Wire::Acquire(wire::LockAsk {
-            connection: asker.connection.to_string(),
+            connection: requester.connection.to_string(),
             lease_ms: *lease_ms,
             wait_ms: *wait_ms,
-            ..ask(lock, &asker.owner)
+            ..ask(lock, &requester.owner)
         }),
         LockEdit::Release { lock, owner } => Wire::Release(ask(lock, owner)),
         LockEdit::Renew {
             lock,
-            asker,
+            requester,
             lease_ms,
         } => Wire::Renew(wire::LockAsk {
-            connection: asker.connection.to_string(),
+            connection: requester.connection.to_string(),
             lease_ms: *lease_ms,
-            ..ask(lock, &asker.owner)
+            ..ask(lock, &requester.owner)
         }),
-        LockEdit::Leave { lock, owner } => Wire::Leave(ask(lock, owner)),
-        LockEdit::End(ends) => {
+        LockEdit::CancelWait { lock, owner } => Wire::Leave(ask(lock, owner)),
+        LockEdit::Expire(ends) => {
             let ends = ends.iter().map(|(lock, since)| wire::LockEnd {
                 lock: Some(key_to_wire(lock)),
                 since: *since,
@@ -53,7 +53,7 @@ pub(super) fn from_wire(edit: wire::LockEdit) -> Result<LockEdit, CommandError> 
             lock: key_from_wire(ask.lock)?,
             lease_ms: ask.lease_ms,
             wait_ms: ask.wait_ms,
-            asker: requester_from_wire(ask.owner, ask.connection)?,
+            requester: requester_from_wire(ask.owner, ask.connection)?,
         },
         Wire::Release(ask) => LockEdit::Release {
             lock: key_from_wire(ask.lock)?,
@@ -62,9 +62,9 @@ pub(super) fn from_wire(edit: wire::LockEdit) -> Result<LockEdit, CommandError> 
         Wire::Renew(ask) => LockEdit::Renew {
             lock: key_from_wire(ask.lock)?,
             lease_ms: ask.lease_ms,
-            asker: requester_from_wire(ask.owner, ask.connection)?,
+            requester: requester_from_wire(ask.owner, ask.connection)?,
         },
-        Wire::Leave(ask) => LockEdit::Leave {
+        Wire::Leave(ask) => LockEdit::CancelWait {
             lock: key_from_wire(ask.lock)?,
             owner: name_from_wire(ask.owner)?,
         },
@@ -74,7 +74,7 @@ pub(super) fn from_wire(edit: wire::LockEdit) -> Result<LockEdit, CommandError> 
             }
             let ends = ends.ends.into_iter();
             let ends = ends.map(|end| Ok((key_from_wire(end.lock)?, end.since)));
-            LockEdit::End(ends.collect::<Result<_, CommandError>>()?)
+            LockEdit::Expire(ends.collect::<Result<_, CommandError>>()?)
         }
     })
 }
@@ -125,7 +125,7 @@ mod tests {
         for edit in [
             LockEdit::Acquire {
                 lock: lock.clone(),
-                asker: asker(),
+                requester: asker(),
                 lease_ms: 1,
                 wait_ms: 2,
             },
@@ -135,14 +135,14 @@ mod tests {
             },
             LockEdit::Renew {
                 lock: lock.clone(),
-                asker: asker(),
+                requester: asker(),
                 lease_ms: 3,
             },
-            LockEdit::Leave {
+            LockEdit::CancelWait {
                 lock: lock.clone(),
                 owner: "o".into(),
             },
-            LockEdit::End(vec![(lock.clone(), 4)]),
+            LockEdit::Expire(vec![(lock.clone(), 4)]),
         ] {
             assert_eq!(from_wire(to_wire(&edit)), Ok(edit));
         }

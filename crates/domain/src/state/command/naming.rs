@@ -43,7 +43,7 @@ pub enum NamingCommand {
         /// Key of the service to create.
         service: ServiceKey,
         /// Settings of the service.
-        set: ServiceMetadata,
+        settings: ServiceMetadata,
     },
     /// Changes the settings of a service. If it already has settings, the kind of its instances (ephemeral or
     /// persistent) is kept.
@@ -51,7 +51,7 @@ pub enum NamingCommand {
         /// Key of the service to update.
         service: ServiceKey,
         /// Settings of the service.
-        set: ServiceMetadata,
+        settings: ServiceMetadata,
     },
     /// Removes a service that has no persistent instances, with the settings of its clusters and instances. Ephemeral
     /// instances are not part of the replicated state, so the proposer checks that there are none.
@@ -63,7 +63,7 @@ pub enum NamingCommand {
         /// Name of the cluster.
         cluster: Arc<str>,
         /// Settings of the cluster.
-        set: ClusterMetadata,
+        settings: ClusterMetadata,
         /// Kind of instances for a service that has no settings yet.
         ephemeral: bool,
     },
@@ -118,15 +118,15 @@ impl NamingCommand {
             NamingCommand::Health(results) => Wire::NamingHealth(wire::NamingHealth {
                 results: results.iter().map(health_to_wire).collect(),
             }),
-            NamingCommand::ServiceCreate { service, set } => {
+            NamingCommand::ServiceCreate { service, settings } => {
                 Wire::NamingServiceCreate(wire::NamingServiceCreate {
                     service: Some(service_key_to_wire(service)),
-                    settings: Some(service_to_wire(set)),
+                    settings: Some(service_to_wire(settings)),
                 })
             }
-            NamingCommand::ServicePut { service, set } => Wire::NamingServicePut(wire::NamingServicePut {
+            NamingCommand::ServicePut { service, settings } => Wire::NamingServicePut(wire::NamingServicePut {
                 service: Some(service_key_to_wire(service)),
-                settings: Some(service_to_wire(set)),
+                settings: Some(service_to_wire(settings)),
             }),
             NamingCommand::ServiceRemove(service) => Wire::NamingServiceRemove(wire::NamingServiceRemove {
                 service: Some(service_key_to_wire(service)),
@@ -134,12 +134,12 @@ impl NamingCommand {
             NamingCommand::ClusterPut {
                 service,
                 cluster,
-                set,
+                settings,
                 ephemeral,
             } => Wire::NamingClusterPut(wire::NamingClusterPut {
                 service: Some(service_key_to_wire(service)),
                 cluster: cluster.to_string(),
-                settings: Some(cluster_to_wire(set)),
+                settings: Some(cluster_to_wire(settings)),
                 ephemeral: *ephemeral,
             }),
             NamingCommand::OverridePut {
@@ -175,15 +175,15 @@ impl NamingCommand {
                 endpoint: endpoint_from_wire(remove.endpoint)?,
             },
             Wire::NamingHealth(health) => {
-                NamingCommand::Health(convert_each(health.results, health_from_wire)?)
+                NamingCommand::Health(convert_batch(health.results, health_from_wire)?)
             }
             Wire::NamingServiceCreate(create) => NamingCommand::ServiceCreate {
                 service: service_key_from_wire(create.service)?,
-                set: service_from_wire(create.settings)?,
+                settings: service_from_wire(create.settings)?,
             },
             Wire::NamingServicePut(put) => NamingCommand::ServicePut {
                 service: service_key_from_wire(put.service)?,
-                set: service_from_wire(put.settings)?,
+                settings: service_from_wire(put.settings)?,
             },
             Wire::NamingServiceRemove(remove) => {
                 NamingCommand::ServiceRemove(service_key_from_wire(remove.service)?)
@@ -191,15 +191,15 @@ impl NamingCommand {
             Wire::NamingClusterPut(put) => NamingCommand::ClusterPut {
                 service: service_key_from_wire(put.service)?,
                 cluster: check_key_part(&put.cluster)?.into(),
-                set: cluster_from_wire(put.settings)?,
+                settings: cluster_from_wire(put.settings)?,
                 ephemeral: put.ephemeral,
             },
             Wire::NamingOverridePut(put) => override_put_from_wire(put)?,
             Wire::NamingSweep(sweep) => NamingCommand::Sweep {
-                services: convert_each(sweep.services, |one| {
+                services: convert_batch(sweep.services, |one| {
                     Ok((service_key_from_wire(one.service)?, Index(one.index)))
                 })?,
-                overrides: convert_each(sweep.overrides, |one| {
+                overrides: convert_batch(sweep.overrides, |one| {
                     let service = service_key_from_wire(one.service)?;
                     Ok((service, endpoint_from_wire(one.endpoint)?, Index(one.index)))
                 })?,
@@ -222,7 +222,7 @@ impl NamingCommand {
 }
 
 /// Converts each item of a list, which must not exceed the limit of a batch.
-fn convert_each<W, T>(
+fn convert_batch<W, T>(
     list: Vec<W>,
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
@@ -247,7 +247,7 @@ fn override_put_to_wire(
         weight: patch.weight,
         enabled: patch.enabled,
         until_ms: patch.until_ms,
-        over_ms: patch.over_ms,
+        over_ms: patch.if_expired_by_ms,
         metadata: match &patch.metadata {
             MetadataPatch::Keep => None,
             MetadataPatch::Set(metadata) => Some(Wire::Set(pairs(metadata))),
@@ -272,12 +272,12 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
     };
     Ok(NamingCommand::OverridePut {
         service: service_key_from_wire(put.service)?,
-        endpoints: convert_each(put.endpoints, |endpoint| endpoint_from_wire(Some(endpoint)))?,
+        endpoints: convert_batch(put.endpoints, |endpoint| endpoint_from_wire(Some(endpoint)))?,
         patch: OverridePatch {
             weight,
             enabled: put.enabled,
             until_ms: put.until_ms,
-            over_ms: put.over_ms,
+            if_expired_by_ms: put.over_ms,
             metadata,
         },
     })

@@ -51,7 +51,7 @@ impl ProposalEdit {
         }
     }
 
-    pub(super) fn requires_feature_level_4(&self) -> bool {
+    pub(super) fn uses_proposal_checks(&self) -> bool {
         self.resource.is_some()
             || self.subject().is_some()
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })

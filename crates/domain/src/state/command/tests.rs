@@ -30,7 +30,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         effect: Some("effect".into()),
         schema: Some("schema".into()),
         encrypted_data_key: "key".into(),
-        expectation: PublishPrecondition::Md5(Md5::of(b"before")),
+        precondition: PublishPrecondition::Md5(Md5::of(b"before")),
         ..Publish::new(key.clone(), "a: 1", authorship.clone())
     };
     let wanted = NamespaceData {
@@ -41,7 +41,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
     };
     let removal = Removal {
         key: key.clone(),
-        variant: None,
+        gray_name: None,
         authorship: authorship.clone(),
     };
     vec![
@@ -61,7 +61,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         (
             "put-beta",
             Command::ConfigPut(Box::new(Publish {
-                variant: VersionSelector::beta("10.0.0.1,10.0.0.2"),
+                version: VersionSelector::beta("10.0.0.1,10.0.0.2"),
                 ..full
             })),
         ),
@@ -69,7 +69,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         (
             "remove-tag",
             Command::ConfigRemove(Removal {
-                variant: Some("tag_t1".into()),
+                gray_name: Some("tag_t1".into()),
                 ..removal
             }),
         ),
@@ -159,14 +159,14 @@ fn naming_commands() -> Vec<(&'static str, Command)> {
             "naming-service-create",
             Command::Naming(NamingCommand::ServiceCreate {
                 service: service.clone(),
-                set: settings.clone(),
+                settings: settings.clone(),
             }),
         ),
         (
             "naming-service-put",
             Command::Naming(NamingCommand::ServicePut {
                 service: service.clone(),
-                set: ServiceMetadata {
+                settings: ServiceMetadata {
                     ephemeral: true,
                     ..settings
                 },
@@ -181,7 +181,7 @@ fn naming_commands() -> Vec<(&'static str, Command)> {
             Command::Naming(NamingCommand::ClusterPut {
                 service: service.clone(),
                 cluster: "c1".into(),
-                set: ClusterMetadata {
+                settings: ClusterMetadata {
                     check_port: 80,
                     use_instance_port: true,
                     checker: "{\"type\":\"TCP\"}".into(),
@@ -492,7 +492,7 @@ fn invalid_naming_values_are_malformed() {
 /// Older servers proposed `tagv2` gray rules without supporting them, and rejected them during apply.
 #[test]
 fn nacos_3_2_rules_are_unknown_in_old_log() {
-    let variant = VersionSelector::Gray {
+    let version = VersionSelector::Gray {
         name: "v".into(),
         rule: GrayRule {
             kind: RuleKind::LabelTerms,
@@ -501,7 +501,7 @@ fn nacos_3_2_rules_are_unknown_in_old_log() {
     };
     let authorship = Authorship::default();
     let publish = Publish {
-        variant,
+        version,
         ..Publish::new(ConfigKey::new(&NamespaceId::default(), "g", "d"), "c", authorship)
     };
     let bytes = Command::ConfigPut(Box::new(publish)).encode(operation(), 0);
@@ -512,7 +512,7 @@ fn nacos_3_2_rules_are_unknown_in_old_log() {
             .concat()
             .into();
         match Envelope::decode(&bytes).expect("an envelope").command {
-            Ok(Command::ConfigPut(publish)) => match publish.variant {
+            Ok(Command::ConfigPut(publish)) => match publish.version {
                 VersionSelector::Gray { rule, .. } => rule.check(),
                 VersionSelector::Formal => panic!("a variant"),
             },

@@ -80,7 +80,7 @@ impl Reader {
             let (set, _) = rows::read_service(row)?;
             found(ReplicatedNamingValue::Service {
                 service: rows::read_service_key(&key)?,
-                set: Some(set),
+                value: Some(set),
             });
         }
         for row in tables.scan(rows::CLUSTERS, &[]) {
@@ -89,7 +89,7 @@ impl Reader {
             found(ReplicatedNamingValue::Cluster {
                 service,
                 cluster: Arc::from(cluster),
-                set: Some(rows::read_cluster(row)?),
+                value: Some(rows::read_cluster(row)?),
             });
         }
         // Overrides come before the instances, so that an instance never appears without its override.
@@ -100,7 +100,7 @@ impl Reader {
             found(ReplicatedNamingValue::Override {
                 service,
                 endpoint,
-                set: Some(set),
+                value: Some(set),
             });
         }
         for row in tables.scan(rows::INSTANCES, &[]) {
@@ -109,7 +109,7 @@ impl Reader {
             found(ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
-                set: Some(rows::read_instance(row)?),
+                value: Some(rows::read_instance(row)?),
             });
         }
         for row in tables.scan(follow::SYNCED_INSTANCES, &[]) {
@@ -118,7 +118,7 @@ impl Reader {
             found(ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
-                set: Some(rows::read_instance(row)?),
+                value: Some(rows::read_instance(row)?),
             });
         }
         self.check_not_reloading(tables.applied_position().id.index)

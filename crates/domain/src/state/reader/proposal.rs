@@ -100,7 +100,7 @@ impl Reader {
             Ok(ProposalView {
                 needed: approvals.needed,
                 given: approvals.given,
-                is_approved: approvals.are_enough(),
+                is_approved: approvals.meets_required_count(),
                 is_outdated,
                 proposal,
             })
@@ -279,14 +279,14 @@ impl Reader {
         if self.has_too_few_approvers(shown, now_ms)? {
             warnings.push(match proposal.rules {
                 Some(_) => Warning::NoAdministrator,
-                None => Warning::Nobody,
+                None => Warning::TooFewApprovers,
             });
         }
         if let Some(due_ms) = proposal.scheduled_time_ms() {
             let then = self.approval_context(&directory, due_ms);
             let given = proposal.current_approvals(&self.approval_rules(), then).given;
             if !proposal.scheduler_may_publish(then) || given < shown.given.min(shown.needed) {
-                warnings.push(Warning::RightsEnd);
+                warnings.push(Warning::PermissionsExpire);
             }
             let timed = self.scheduled_proposals()?;
             let earlier = proposal
@@ -294,7 +294,7 @@ impl Reader {
                 .iter()
                 .filter_map(|one| self.predecessor_changes(proposal, one, &timed).last());
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
-            warnings.extend(ids.into_iter().map(Warning::After));
+            warnings.extend(ids.into_iter().map(Warning::DependsOn));
         }
         Ok(warnings.iter().map(Warning::to_string).collect())
     }
@@ -315,7 +315,7 @@ impl Reader {
                 .approval_context(&directory, author.now_ms)
                 .account_id(&author.user),
             address: &author.address,
-            is_person: author.standing == AuthorType::Person && directory.user(&author.user).is_some(),
+            is_person: author.author_type == AuthorType::Person && directory.user(&author.user).is_some(),
             since: 0,
             now_ms: author.now_ms,
         };
@@ -391,13 +391,13 @@ impl Reader {
 
     /// Makes the approval rules and the proposal index visible to readers.
     pub(in crate::state) fn set_rules_and_proposals(&self, rules: &Rules, proposals: &ProposalIndex) {
-        self.ledger.store(Arc::new(proposals.clone()));
+        self.proposal_index.store(Arc::new(proposals.clone()));
         self.rules.store(Arc::new(rules.clone()));
     }
 
     /// Authors and times of all proposals, from memory.
     pub fn proposal_index(&self) -> Arc<ProposalIndex> {
-        self.ledger.load_full()
+        self.proposal_index.load_full()
     }
 
     /// Returns the next scheduled publish time, as Unix time in milliseconds; `None` if no proposal is scheduled.

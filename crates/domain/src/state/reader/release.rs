@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use super::{ReadError, Reader, history_error, stored_rows};
+use super::{ReadError, Reader, history_error, read_history_rows};
 use crate::config::ConfigHistoryRow;
 use crate::config::batch::{self, BatchStepError, Step, StepPrecondition, StoredConfigVersions};
 use crate::model::{ConfigKey, NamespaceId};
@@ -32,7 +32,7 @@ impl Reader {
                 continue;
             }
             let head = rows::read_history_head(head)?;
-            for stored in stored_rows(&tables, &key, (head.oldest..head.next).rev()) {
+            for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
                 if found(stored?.1.row).is_break() {
                     break;
                 }
@@ -56,10 +56,10 @@ impl Reader {
         };
         match command {
             Command::ConfigPut(publish) => {
-                let step = Step::publish((**publish).clone(), StepPrecondition::Anything);
+                let step = Step::publish((**publish).clone(), StepPrecondition::Any);
                 decide(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
-                    BatchStepError::Unexpected => Outcome::CasMismatch,
+                    BatchStepError::PreconditionFailed => Outcome::CasMismatch,
                 })
             }
             Command::ConfigBatch(steps) => decide(steps).map(|(position, reason)| Outcome::BatchRefused {

@@ -39,19 +39,19 @@ pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u
         DirectoryChange::Binding {
             role,
             user,
-            there: is,
+            exists: is,
         } => (ROLES, join_key_parts(&[role, user]), there(is)),
         DirectoryChange::Permission {
             role,
             resource,
             actions,
-            there: is,
+            exists: is,
         } => (
             PERMISSIONS,
             join_key_parts(&[role, resource, actions.as_str()]),
             there(is),
         ),
-        DirectoryChange::Begun => (AUTH_SETTINGS, INITIALIZED_KEY.into(), setting("")),
+        DirectoryChange::Initialized => (AUTH_SETTINGS, INITIALIZED_KEY.into(), setting("")),
         DirectoryChange::Secret(secret) => (AUTH_SETTINGS, CLUSTER_SECRET_KEY.into(), setting(secret)),
         DirectoryChange::Revision(index) => (
             AUTH_SETTINGS,
@@ -66,7 +66,7 @@ pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u
             let row = wire::TokenSecretsRow {
                 cluster: secrets.cluster.to_string(),
                 since: secrets.since,
-                set: secrets.set.iter().map(ToString::to_string).collect(),
+                set: secrets.configured.iter().map(ToString::to_string).collect(),
                 former: former.collect(),
             };
             (
@@ -96,12 +96,12 @@ pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u
 }
 
 fn user_row(user: &User) -> Bytes {
-    let company = user.company.as_ref().map(|company| wire::CompanyRow {
+    let company = user.external.as_ref().map(|company| wire::CompanyRow {
         account: Some(account_to_wire(&company.account)),
         roles: company.roles.iter().map(ToString::to_string).collect(),
-        lacks_groups: company.lacks_groups,
+        lacks_groups: company.groups_missing,
         login_ms: company.login_ms,
-        has_left: company.has_left,
+        has_left: company.is_deactivated,
     });
     let row = wire::UserRow {
         password: user.password.expose().into(),
@@ -115,13 +115,13 @@ fn user_row(user: &User) -> Bytes {
 
 fn read_user(row: Bytes) -> Result<User, RowError> {
     let row = wire::UserRow::decode(row).map_err(row_error("users"))?;
-    let company = match row.company {
-        Some(company) => Some(Arc::new(ExternalUser {
-            account: account_from_wire(company.account).map_err(row_error("users"))?,
-            roles: company.roles.into_iter().map(Arc::from).collect(),
-            lacks_groups: company.lacks_groups,
-            login_ms: company.login_ms,
-            has_left: company.has_left,
+    let external = match row.company {
+        Some(external) => Some(Arc::new(ExternalUser {
+            account: account_from_wire(external.account).map_err(row_error("users"))?,
+            roles: external.roles.into_iter().map(Arc::from).collect(),
+            groups_missing: external.lacks_groups,
+            login_ms: external.login_ms,
+            is_deactivated: external.has_left,
         })),
         None => None,
     };
@@ -129,7 +129,7 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
         password: PasswordHash::from_stored_hash(&row.password),
         created: row.created,
         tokens_since: row.tokens_since,
-        company,
+        external,
         locked: row.locked,
     })
 }
@@ -152,13 +152,13 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
         ROLES => DirectoryChange::Binding {
             role: part()?,
             user: part()?,
-            there: true,
+            exists: true,
         },
         PERMISSIONS => DirectoryChange::Permission {
             role: part()?,
             resource: part()?,
             actions: Actions::parse(&part()?).ok_or_else(malformed)?,
-            there: true,
+            exists: true,
         },
         TOKENS => {
             let row = wire::ApiTokenRow::decode(row).map_err(row_error("API tokens"))?;
@@ -181,14 +181,14 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             DirectoryChange::Secrets(Arc::new(TokenSecrets {
                 cluster: row.cluster.into(),
                 since: row.since,
-                set: row.set.into_iter().map(Arc::from).collect(),
+                configured: row.set.into_iter().map(Arc::from).collect(),
                 former: former.collect(),
             }))
         }
         _ => {
             let row = wire::AccessSettingRow::decode(row).map_err(row_error("access settings"))?;
             match key {
-                INITIALIZED_KEY => DirectoryChange::Begun,
+                INITIALIZED_KEY => DirectoryChange::Initialized,
                 CLUSTER_SECRET_KEY => DirectoryChange::Secret(row.value.into()),
                 ACCESS_REVISION_KEY => {
                     DirectoryChange::Revision(row.value.parse().map_err(row_error("access settings"))?)

@@ -50,7 +50,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     let _put = run_command(&mut node, &mut log, publish_command("a", "2", 2));
     let removal = Removal {
         key: key("a"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(3),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
@@ -64,7 +64,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     assert_eq!(done, Outcome::NamespaceDone);
     let again = run_as_user(&mut node, &mut log, "ann", 5, &create);
     assert!(matches!(again, Outcome::NamespaceRefused(_)), "{again:?}");
-    let begin = DirectoryEdit::Begin {
+    let begin = DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("$2a$10$secret"),
     };
@@ -154,7 +154,7 @@ fn rows_name_webhooks_and_synced_registry() {
         set(r#"{"name":"Chat","url":"http://10.0.0.2/token"}"#),
         set(""),
         follow(FollowEdit::Begin(task)),
-        follow(FollowEdit::Turn(SyncPhase::Paused)),
+        follow(FollowEdit::SetPhase(SyncPhase::Paused)),
     ];
     for (at_ms, command) in (1..).zip(&commands) {
         let _done = run_as_user(&mut node, &mut log, "ann", at_ms, command);

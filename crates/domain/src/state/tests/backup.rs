@@ -20,15 +20,15 @@ fn backups_include_token_secret_since_level_3() {
             secrets: true,
         };
         let out = std::fs::File::create(&path).expect("a file");
-        let made = node.reader().write_backup(out, scope, |_, _| Vec::new());
-        made.expect("written");
+        let created = node.reader().write_backup(out, scope, |_, _| Vec::new());
+        created.expect("written");
         let backup = storage::backup::BackupFile::open(&path).expect("opens");
         let rows = backup.rows().expect("rows").map(|row| row.expect("a row"));
         rows.filter(|(_, key, _)| &key[..] == b"secret").count()
     };
     for (level, expected) in [(2, 0), (3, 1)] {
         let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(level));
-        let keep = DirectoryEdit::KeepSecret("a secret".into());
+        let keep = DirectoryEdit::InitSecret("a secret".into());
         let _kept = run_command(&mut node, &mut log, Command::Access(Box::new(keep)));
         assert_eq!(secrets(&node), expected, "level {level}");
     }
@@ -47,7 +47,7 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
         url: URL.into(),
         ..SyncTask::default()
     };
-    let administrator = DirectoryEdit::Begin {
+    let administrator = DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("$2a$10$hash"),
     };
@@ -83,10 +83,10 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
     let path = dir.path().join("backup");
     for (users, secrets, is_whole) in [(true, true, true), (true, false, false), (false, true, false)] {
         let out = std::fs::File::create(&path).expect("a file");
-        let made = node
+        let created = node
             .reader()
             .write_backup(out, BackupScope { users, secrets }, |_, _| Vec::new());
-        made.expect("written");
+        created.expect("written");
         let text = String::from_utf8_lossy(&std::fs::read(&path).expect("a file")).into_owned();
         let found = ["in-the-url", "$2a$10$hash", "hash of an API token"].map(|secret| text.contains(secret));
         assert_eq!(found, [is_whole; 3], "users {users}, secrets {secrets}");

@@ -27,7 +27,7 @@ fn publish(data_id: &str, content: &str, expected: StepPrecondition) -> Step {
 fn remove(data_id: &str, expected: StepPrecondition) -> Step {
     let removal = Removal {
         key: key(data_id),
-        variant: None,
+        gray_name: None,
         authorship: authorship(2),
     };
     Step::remove(removal, expected)
@@ -42,8 +42,8 @@ fn config_content(node: &Node, key: &ConfigKey) -> Option<String> {
 fn batch_is_applied_in_one_entry() {
     let (mut node, mut log) = node();
     let first = vec![
-        publish("a", "one", StepPrecondition::Nothing),
-        publish("b", "two", StepPrecondition::Anything),
+        publish("a", "one", StepPrecondition::Absent),
+        publish("b", "two", StepPrecondition::Any),
     ];
     assert_eq!(
         run_command(&mut node, &mut log, Command::ConfigBatch(first)),
@@ -52,8 +52,8 @@ fn batch_is_applied_in_one_entry() {
     let second = log.command(Command::ConfigBatch(vec![
         publish("a", "more", StepPrecondition::Content(Md5::of(b"one"))),
         remove("b", StepPrecondition::Content(Md5::of(b"two"))),
-        remove("nosuch", StepPrecondition::Anything),
-        publish("c", "three", StepPrecondition::Nothing),
+        remove("nosuch", StepPrecondition::Any),
+        publish("c", "three", StepPrecondition::Absent),
     ]));
     let index = second.index();
     let done = node.state_mut().apply(&[second]).expect("applies");
@@ -86,28 +86,28 @@ fn rejected_step_aborts_entire_batch() {
     run_batch_ok(
         &mut node,
         &mut log,
-        vec![publish("a", "one", StepPrecondition::Anything)],
+        vec![publish("a", "one", StepPrecondition::Any)],
     );
     let eleven = (0..11).map(|number| {
         let gray = Publish {
-            variant: VersionSelector::tag(&format!("t{number}")),
+            version: VersionSelector::tag(&format!("t{number}")),
             ..Publish::new(key("gray"), "gray", authorship(1))
         };
-        Step::publish(gray, StepPrecondition::Nothing)
+        Step::publish(gray, StepPrecondition::Absent)
     });
-    let unexpected = BatchStepError::Unexpected;
-    let refused = [
+    let unexpected = BatchStepError::PreconditionFailed;
+    let rejected = [
         (
             vec![
-                publish("b", "x", StepPrecondition::Anything),
-                publish("a", "x", StepPrecondition::Nothing),
+                publish("b", "x", StepPrecondition::Any),
+                publish("a", "x", StepPrecondition::Absent),
             ],
             1,
             unexpected,
         ),
         (
             vec![
-                publish("b", "x", StepPrecondition::Anything),
+                publish("b", "x", StepPrecondition::Any),
                 remove("a", StepPrecondition::Content(Md5([7; 16]))),
             ],
             1,
@@ -115,7 +115,7 @@ fn rejected_step_aborts_entire_batch() {
         ),
         (
             vec![
-                remove("a", StepPrecondition::Anything),
+                remove("a", StepPrecondition::Any),
                 publish("b", "x", StepPrecondition::Content(Md5([7; 16]))),
             ],
             1,
@@ -123,7 +123,7 @@ fn rejected_step_aborts_entire_batch() {
         ),
         (eleven.collect(), 10, BatchStepError::Gray(GrayError::TooMany)),
     ];
-    for (steps, position, reason) in refused {
+    for (steps, position, reason) in rejected {
         let before = (node.state().digest, node.state().audit.head().next);
         let outcome = run_command(&mut node, &mut log, Command::ConfigBatch(steps));
         assert_eq!(outcome, Outcome::BatchRefused { position, reason });
@@ -141,13 +141,13 @@ fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<Step>) {
 #[test]
 fn batch_requires_feature_level_and_has_size_limit() {
     let (mut old, mut old_log) = Node::with_session();
-    let one = || vec![publish("a", "one", StepPrecondition::Anything)];
+    let one = || vec![publish("a", "one", StepPrecondition::Any)];
     assert_eq!(
         run_command(&mut old, &mut old_log, Command::ConfigBatch(one())),
         Outcome::Refused(InvalidCommand::FeatureLevel)
     );
     let (mut node, mut log) = node();
-    let many = |count| vec![remove("a", StepPrecondition::Anything); count];
+    let many = |count| vec![remove("a", StepPrecondition::Any); count];
     assert_eq!(
         BATCH_STEPS_MAX, 1_000,
         "older versions apply the same log with this limit"
@@ -162,10 +162,10 @@ fn batch_requires_feature_level_and_has_size_limit() {
         malformed
     );
     let conditional = Publish {
-        expectation: PublishPrecondition::Md5(Md5([7; 16])),
+        precondition: PublishPrecondition::Md5(Md5([7; 16])),
         ..Publish::new(key("a"), "one", authorship(1))
     };
-    let conditional = vec![Step::publish(conditional, StepPrecondition::Anything)];
+    let conditional = vec![Step::publish(conditional, StepPrecondition::Any)];
     assert_eq!(
         run_command(&mut node, &mut log, Command::ConfigBatch(conditional)),
         malformed
@@ -180,14 +180,14 @@ fn apply_to_model(model: &Model, steps: &[Step]) -> Option<Model> {
     let mut model = model.clone();
     for step in steps {
         let variant = match &step.change {
-            StepChange::Publish(publish) => publish.variant.gray_name().to_owned(),
-            StepChange::Remove(removal) => removal.variant.clone().unwrap_or_default(),
+            StepChange::Publish(publish) => publish.version.gray_name().to_owned(),
+            StepChange::Remove(removal) => removal.gray_name.clone().unwrap_or_default(),
         };
         let name = (step.key().clone(), variant);
         let found = model.get(&name).map(|content| Md5::of(content.as_bytes()));
         let is_expected = match step.expected {
-            StepPrecondition::Anything => true,
-            StepPrecondition::Nothing => found.is_none(),
+            StepPrecondition::Any => true,
+            StepPrecondition::Absent => found.is_none(),
             StepPrecondition::Content(md5) => found == Some(md5),
         };
         if !is_expected {
@@ -208,26 +208,26 @@ fn random_step(random: &mut Random) -> Step {
     let data_id = random.pick_word(&["a", "b", "c", "d"]);
     let contents = ["one", "two"];
     let expected = match random.random_index(8) {
-        0 => StepPrecondition::Nothing,
+        0 => StepPrecondition::Absent,
         1 => StepPrecondition::Content(Md5::of(random.pick_word(&contents).as_bytes())),
-        _ => StepPrecondition::Anything,
+        _ => StepPrecondition::Any,
     };
     let gray = random.one_in_n_chance(4);
     if random.one_in_n_chance(3) {
         let removal = Removal {
             key: key(data_id),
-            variant: gray.then(|| "tag_t".to_owned()),
+            gray_name: gray.then(|| "tag_t".to_owned()),
             authorship: authorship(1),
         };
         return Step::remove(removal, expected);
     }
-    let variant = if gray {
+    let version = if gray {
         VersionSelector::tag("t")
     } else {
         VersionSelector::Formal
     };
     let publish = Publish {
-        variant,
+        version,
         ..Publish::new(key(data_id), random.pick_word(&contents), authorship(1))
     };
     Step::publish(publish, expected)
@@ -240,7 +240,7 @@ fn random_batches_are_atomic() {
     for seed in 0..6 {
         let mut random = Random(seed);
         let ((mut node, mut log), (mut other, _)) = (node(), node());
-        let (mut model, mut entries, mut refused) = (Model::new(), Vec::new(), 0);
+        let (mut model, mut entries, mut rejected) = (Model::new(), Vec::new(), 0);
         for _ in 0..60 {
             let steps: Vec<_> = (0..random.random_index(6))
                 .map(|_| random_step(&mut random))
@@ -265,7 +265,7 @@ fn random_batches_are_atomic() {
                         matches!(outcome, Outcome::BatchRefused { .. }),
                         "seed {seed}: {outcome:?}"
                     );
-                    refused += 1;
+                    rejected += 1;
                 }
             }
             for data_id in ["a", "b", "c", "d"].map(key) {
@@ -283,7 +283,7 @@ fn random_batches_are_atomic() {
                 );
             }
         }
-        assert!((5..55).contains(&refused), "seed {seed}: {refused} refused");
+        assert!((5..55).contains(&rejected), "seed {seed}: {rejected} refused");
         other.state_mut().apply(&entries).map(drop).expect("applies");
         assert!(node.rows() == other.rows(), "seed {seed}: tables differ");
         assert_eq!(node.state().digest, other.state().digest, "seed {seed}");

@@ -33,7 +33,7 @@ fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     let remove = |number| {
         Command::ConfigRemove(Removal {
             key: key(&name(number)),
-            variant: None,
+            gray_name: None,
             authorship: authorship(2 * DAY_MS),
         })
     };

@@ -53,13 +53,13 @@ fn rows_store_previous_content_and_outlive_config() {
     let _inserted = run_command(&mut node, &mut log, put_with_history_limit("one", 1, 100));
     let _updated = run_command(&mut node, &mut log, put_with_history_limit("two", 2, 100));
     let beta = Publish {
-        variant: VersionSelector::beta("10.0.0.1"),
+        version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(3))
     };
     let _gray = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
     let removal = Removal {
         key: key("d"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(4),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
@@ -83,7 +83,7 @@ fn rows_store_previous_content_and_outlive_config() {
         .expect("reads")
         .items
         .remove(1);
-    assert_eq!(gray.variant, VersionSelector::beta("10.0.0.1"));
+    assert_eq!(gray.version, VersionSelector::beta("10.0.0.1"));
     assert_eq!(
         node.reader().history_row(&key("d"), gray.id).expect("reads"),
         Some(gray.clone())
@@ -123,7 +123,7 @@ fn insert_row_resolves_content_without_storing_it() {
     assert_eq!(stored.values().filter(holds).count(), 1);
     insert_shows(&node, &inserted);
     let beta = Publish {
-        variant: VersionSelector::beta("10.0.0.1"),
+        version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(2))
     };
     let _gray = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
@@ -132,7 +132,7 @@ fn insert_row_resolves_content_without_storing_it() {
     insert_shows(&node, &inserted);
     let removal = Removal {
         key: key("d"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(4),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
@@ -273,7 +273,7 @@ fn new_config_imports_history_from_another_registry() {
     let import = |content: &str, now_ms| {
         Command::ConfigPut(Box::new(Publish {
             // The source registry is missing a change between these two imported rows.
-            earlier: vec![
+            imported_history: vec![
                 earlier(Operation::Insert, "one", 5, "ann"),
                 earlier(Operation::Update, "two", 6, "bob"),
             ],
@@ -331,9 +331,9 @@ fn history_trim_finds_rows_written_behind_cursor() {
 #[test]
 fn oldest_history_selects_only_requested_size() {
     let (mut node, mut log) = Node::with_session();
-    let mut dice = super::support::Random(7);
+    let mut rng = super::support::Random(7);
     for day in 0..6 {
-        let text: String = (0..5_000).map(|_| format!("{:016x}", dice.next())).collect();
+        let text: String = (0..5_000).map(|_| format!("{:016x}", rng.next())).collect();
         let _outcome = run_command(&mut node, &mut log, publish_command("d", &text, day * DAY_MS));
     }
     node.state().sync().expect("synced");

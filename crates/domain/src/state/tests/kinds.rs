@@ -63,12 +63,12 @@ fn document_write_requires_expected_md5() {
 #[test]
 fn level_3_documents_are_unconditional_and_keep_rows() {
     let (mut node, mut log) = node_at_feature_level(3);
-    let refused = run_command(
+    let rejected = run_command(
         &mut node,
         &mut log,
         write_document_command("syntax:dev", WARN_MODE_JSON, Some("")),
     );
-    assert_eq!(refused, Outcome::Refused(InvalidCommand::FeatureLevel));
+    assert_eq!(rejected, Outcome::Refused(InvalidCommand::FeatureLevel));
     for (value, after) in [(WARN_MODE_JSON, Some(Mode::Warn)), ("", None)] {
         assert_eq!(
             run_command(
@@ -120,11 +120,11 @@ fn access_can_be_revoked_while_disk_is_full() {
     for accepted in [lock(true), revoke, write_document_command("webhook:1", "", None)] {
         assert!(accepted.frees_space(), "{accepted:?}");
     }
-    for refused in [
+    for rejected in [
         lock(false),
         write_document_command("webhook:1", "{}", None),
         write_document_command("masters", "", None),
     ] {
-        assert!(!refused.frees_space(), "{refused:?}");
+        assert!(!rejected.frees_space(), "{rejected:?}");
     }
 }

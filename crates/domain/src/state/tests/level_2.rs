@@ -44,7 +44,7 @@ fn random_access_edit(random: &mut Random) -> DirectoryEdit {
     let password =
         |random: &mut Random| PasswordHash::from_stored_hash(random.pick_word(&["$2a$10$one", "$2a$10$two"]));
     match random.random_index(20) {
-        0 => DirectoryEdit::Begin {
+        0 => DirectoryEdit::CreateFirstAdmin {
             user: user(random),
             password: password(random),
         },
@@ -78,7 +78,7 @@ fn random_access_edit(random: &mut Random) -> DirectoryEdit {
             resource: resource(random),
             actions: actions(random),
         },
-        15 => DirectoryEdit::KeepSecret(random.pick_word(&["one", "two"]).into()),
+        15 => DirectoryEdit::InitSecret(random.pick_word(&["one", "two"]).into()),
         16 => DirectoryEdit::RequireLogins(random.one_in_n_chance(2)),
         17 => DirectoryEdit::CreateToken {
             name: random.pick_word(&["ci", "cron"]).into(),
@@ -91,11 +91,11 @@ fn random_access_edit(random: &mut Random) -> DirectoryEdit {
             },
         },
         18 => DirectoryEdit::RevokeToken(random.pick_word(&["ci", "cron"]).into()),
-        _ if random.one_in_n_chance(2) => DirectoryEdit::ForgetSecrets(random.random_index(9)),
+        _ if random.one_in_n_chance(2) => DirectoryEdit::PruneSecrets(random.random_index(9)),
         _ => DirectoryEdit::ChangeSecrets(SecretsChange {
             cluster: "12345678".into(),
-            made: "made".into(),
-            set: vec!["set".into()],
+            generated: "made".into(),
+            configured: vec!["set".into()],
             until_s: 9,
         }),
     }
@@ -107,14 +107,14 @@ fn random_lock_edit(random: &mut Random, index: u64) -> lock::LockEdit {
         name: random.pick_word(&["one", "two"]).into(),
     };
     let owner = random.pick_word(&["a", "b", "c"]);
-    let asker = LockRequester {
+    let requester = LockRequester {
         owner: owner.into(),
         connection: random.pick_word(&["first", "second"]).into(),
     };
     match random.random_index(8) {
         0..=3 => lock::LockEdit::Acquire {
             lock,
-            asker,
+            requester,
             lease_ms: 1_000,
             wait_ms: random.random_index(3),
         },
@@ -124,14 +124,14 @@ fn random_lock_edit(random: &mut Random, index: u64) -> lock::LockEdit {
         },
         6 if random.one_in_n_chance(2) => lock::LockEdit::Renew {
             lock,
-            asker,
+            requester,
             lease_ms: 2_000,
         },
-        6 => lock::LockEdit::Leave {
+        6 => lock::LockEdit::CancelWait {
             lock,
             owner: owner.into(),
         },
-        _ => lock::LockEdit::End(
+        _ => lock::LockEdit::Expire(
             (1..60)
                 .map(|back| (lock.clone(), index.saturating_sub(back)))
                 .collect(),
@@ -165,7 +165,7 @@ fn gray_version_by_label(random: &mut Random) -> Publish {
         purpose: text(random),
         effect: text(random),
         schema: text(random),
-        variant: match random.one_in_n_chance(3) {
+        version: match random.one_in_n_chance(3) {
             true => VersionSelector::Formal,
             false => VersionSelector::Gray {
                 name: random.pick_word(&["label_one", "label_two"]).into(),

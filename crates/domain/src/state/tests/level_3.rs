@@ -39,8 +39,8 @@ pub(super) fn random_entry(random: &mut Random, node: &Node, log: &mut Log) -> E
         now_ms: random.random_index(5_000) as i64,
         user: random.pick_word(&USERS).into(),
         address: "10.0.0.1".into(),
-        standing: match random.one_in_n_chance(4) {
-            true => *random.pick(&[AuthorType::Program, AuthorType::Follower]),
+        author_type: match random.one_in_n_chance(4) {
+            true => *random.pick(&[AuthorType::Program, AuthorType::SyncWorker]),
             false => AuthorType::Person,
         },
         emergency: if random.one_in_n_chance(10) { "outage" } else { "" }.into(),
@@ -85,15 +85,15 @@ fn random_steps(random: &mut Random) -> Vec<Step> {
     let names = &["guarded", "free"][random.random_index(2) as usize..];
     let step = |name: &&str| {
         let expected = match random.random_index(6) {
-            0 => StepPrecondition::Nothing,
+            0 => StepPrecondition::Absent,
             1 => StepPrecondition::Content(random_md5(random)),
-            _ => StepPrecondition::Anything,
+            _ => StepPrecondition::Any,
         };
         let authorship = authorship(random.random_index(9) as i64);
         if random.one_in_n_chance(5) {
             let removal = Removal {
                 key: key(name),
-                variant: None,
+                gray_name: None,
                 authorship,
             };
             return Step::remove(removal, expected);
@@ -214,7 +214,7 @@ fn random_sync_edit(random: &mut Random) -> follow::SyncEdit {
             is_read_only: random.one_in_n_chance(3),
             ..SyncTask::default()
         }),
-        2 => SyncEdit::Turn(*random.pick(&[
+        2 => SyncEdit::SetPhase(*random.pick(&[
             SyncPhase::Running,
             SyncPhase::Paused,
             SyncPhase::Ending,
@@ -222,19 +222,19 @@ fn random_sync_edit(random: &mut Random) -> follow::SyncEdit {
         ])),
         3 => SyncEdit::Confirm,
         4..=5 => {
-            let note = SyncRecord::Agreed {
+            let note = SyncRecord::InSync {
                 registry: follow::RegistryId::CURRENT_SYNC_TASK,
-                agreed: BaseMd5s {
-                    theirs: random_md5(random),
-                    ours: random_md5(random),
+                md5s: BaseMd5s {
+                    remote: random_md5(random),
+                    local: random_md5(random),
                 },
-                lost: random.one_in_n_chance(3).then(|| random_md5(random)),
+                loser_md5: random.one_in_n_chance(3).then(|| random_md5(random)),
             };
             let about = [
                 SyncKey::Config(key("free")),
                 SyncKey::Persistent(service, endpoint),
             ];
-            SyncEdit::Note(vec![(
+            SyncEdit::PutRecords(vec![(
                 random.pick(&about).clone(),
                 random.one_in_n_chance(2).then_some(note),
             )])

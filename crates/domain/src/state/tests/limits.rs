@@ -12,7 +12,7 @@ use crate::namespace::NAMESPACES_MAX;
 use crate::naming::{MetadataPatch, OverridePatch, ServiceRejection};
 use crate::state::apply::{DAY_MS, POSITION_BITS};
 use crate::state::{
-    AUDIT_ROWS_MAX, Command, FEATURE_LEVEL_MIN, HISTORY_SURPLUS_MAX, InvalidCommand, KEY_BYTES_MAX,
+    AUDIT_ROWS_MAX, Command, FEATURE_LEVEL_MIN, HISTORY_TRIM_PER_PUBLISH_MAX, InvalidCommand, KEY_BYTES_MAX,
     NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome,
     REMOVE_BATCH_MAX, SESSION_WINDOW, TRIM_ROWS_MAX, dedup,
 };
@@ -30,7 +30,7 @@ fn level_1_limits_are_unchanged() {
         ("namespaces", NAMESPACES_MAX as u64, 10_000),
         ("configs of a batch", REMOVE_BATCH_MAX as u64, 4_096),
         ("rows of a trim", u64::from(TRIM_ROWS_MAX), 1_000),
-        ("surplus rows that a publish removes", HISTORY_SURPLUS_MAX, 64),
+        ("surplus rows that a publish removes", HISTORY_TRIM_PER_PUBLISH_MAX, 64),
         ("milliseconds of a day of history", DAY_MS as u64, 86_400_000),
         ("bits of an id below the index", u64::from(POSITION_BITS), 12),
         ("instances of a batch", NAMING_BATCH_MAX as u64, 1_024),
@@ -126,7 +126,7 @@ fn gray_version_cases() -> Vec<(Command, ExpectedOutcome)> {
     let variant = |data_id: &str, name: &str, rule: GrayRule| {
         let name = name.into();
         Command::ConfigPut(Box::new(Publish {
-            variant: VersionSelector::Gray { name, rule },
+            version: VersionSelector::Gray { name, rule },
             ..Publish::new(key(data_id), "gray", authorship(1))
         }))
     };

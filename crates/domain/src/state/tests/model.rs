@@ -27,7 +27,7 @@ struct ModelConfigVersion {
     encrypted_data_key: String,
     created_ms: i64,
     modified_ms: i64,
-    variant: VersionSelector,
+    version: VersionSelector,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl Model {
         match command {
             Command::ConfigPut(publish) => self.put(publish, index),
             Command::ConfigRemove(removal) => {
-                let name = (removal.key.clone(), removal.variant.clone().unwrap_or_default());
+                let name = (removal.key.clone(), removal.gray_name.clone().unwrap_or_default());
                 Outcome::ConfigsRemoved(self.remove(&name, &removal.authorship, index << 12).into())
             }
             Command::ConfigRemoveBatch { configs, authorship } => {
@@ -104,19 +104,19 @@ impl Model {
     }
 
     fn put(&mut self, publish: &Publish, index: u64) -> Outcome {
-        let name = (publish.key.clone(), publish.variant.gray_name().to_owned());
-        if let VersionSelector::Gray { rule, .. } = &publish.variant
+        let name = (publish.key.clone(), publish.version.gray_name().to_owned());
+        if let VersionSelector::Gray { rule, .. } = &publish.version
             && rule.expression.trim().is_empty()
         {
             return Outcome::GrayRefused(GrayError::RuleFormat);
         }
         let old = self.stored.get(&name).cloned();
-        if let (PublishPrecondition::Md5(md5), Some(old)) = (publish.expectation, &old)
+        if let (PublishPrecondition::Md5(md5), Some(old)) = (publish.precondition, &old)
             && md5 != Md5::of(&old.content)
         {
             return Outcome::CasMismatch;
         }
-        let formal = publish.variant == VersionSelector::Formal;
+        let formal = publish.version == VersionSelector::Formal;
         let tags = publish
             .tags
             .as_ref()
@@ -138,7 +138,7 @@ impl Model {
                 .as_ref()
                 .map_or(publish.authorship.now_ms, |old| old.created_ms),
             modified_ms: publish.authorship.now_ms,
-            variant: publish.variant.clone(),
+            version: publish.version.clone(),
         };
         let outcome = match &old {
             None => Outcome::ConfigInserted(ConfigId(new.id)),
@@ -224,7 +224,7 @@ fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
                 encrypted_data_key: entry.attributes.encrypted_data_key.to_string(),
                 created_ms: entry.created_ms,
                 modified_ms: entry.modified_ms,
-                variant: VersionSelector::Formal,
+                version: VersionSelector::Formal,
             };
             assert_eq!(&got, stored, "seed {seed}");
             assert_eq!(
@@ -248,7 +248,7 @@ fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
         };
         assert_eq!(
             (gray.id.0, &gray.content[..], &variant),
-            (stored.id, &stored.content[..], &stored.variant)
+            (stored.id, &stored.content[..], &stored.version)
         );
     }
     let grays: usize = model.stored.keys().filter(|(_, name)| !name.is_empty()).count();
@@ -281,7 +281,7 @@ fn assert_history_matches_model(node: &Node, model: &Model, seed: u64) {
             .map(|row| ModelHistoryRow {
                 nid: row.id.0,
                 operation: row.operation,
-                gray: row.variant.gray_name().into(),
+                gray: row.version.gray_name().into(),
                 content: row.content.to_vec(),
                 at_ms: row.at_ms,
                 user: row.user.into(),

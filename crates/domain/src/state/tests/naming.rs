@@ -70,7 +70,7 @@ fn random_patch(random: &mut Random) -> OverridePatch {
         weight: random.one_in_n_chance(2).then_some(7.0),
         enabled: random.one_in_n_chance(2).then_some(false),
         until_ms: None,
-        over_ms: None,
+        if_expired_by_ms: None,
         metadata: match random.random_index(4) {
             0 => MetadataPatch::Keep,
             1 => MetadataPatch::Set(random_metadata(random)),
@@ -84,12 +84,12 @@ fn random_patch(random: &mut Random) -> OverridePatch {
 fn with_random_expiry(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
         patch.until_ms = random.one_in_n_chance(3).then(|| random.random_index(9) as i64);
-        patch.over_ms = random.one_in_n_chance(4).then(|| random.random_index(9) as i64);
+        patch.if_expired_by_ms = random.one_in_n_chance(4).then(|| random.random_index(9) as i64);
     }
-    if let Command::Naming(NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. }) =
+    if let Command::Naming(NamingCommand::ServiceCreate { settings, .. } | NamingCommand::ServicePut { settings, .. }) =
         &mut command
     {
-        set.awaits_instances = random.one_in_n_chance(3);
+        settings.awaits_instances = random.one_in_n_chance(3);
     }
     command
 }
@@ -120,17 +120,17 @@ pub(super) fn random_naming_command(random: &mut Random, index: Index) -> Comman
         )),
         7 => Command::Naming(NamingCommand::ServiceCreate {
             service: random_service(random),
-            set: random_settings(random),
+            settings: random_settings(random),
         }),
         8 => Command::Naming(NamingCommand::ServicePut {
             service: random_service(random),
-            set: random_settings(random),
+            settings: random_settings(random),
         }),
         9 => Command::Naming(NamingCommand::ServiceRemove(random_service(random))),
         10 => Command::Naming(NamingCommand::ClusterPut {
             service: random_service(random),
             cluster: random.pick_word(&["c1", "c2"]).into(),
-            set: ClusterMetadata {
+            settings: ClusterMetadata {
                 check_port: random.random_index(3) as u16,
                 use_instance_port: random.one_in_n_chance(2),
                 checker: "{}".into(),
@@ -217,13 +217,13 @@ impl Model {
                 }
                 return Outcome::NamingChanged(changed);
             }
-            Command::Naming(NamingCommand::ServiceCreate { service, set }) => {
+            Command::Naming(NamingCommand::ServiceCreate { service, settings: set }) => {
                 if self.services.contains_key(&service) || self.has_instances(&service) {
                     return Outcome::NamingRefused(ServiceRejection::Exists);
                 }
                 self.services.insert(service, (set, index));
             }
-            Command::Naming(NamingCommand::ServicePut { service, mut set }) => {
+            Command::Naming(NamingCommand::ServicePut { service, settings: mut set }) => {
                 if let Some((before, _)) = self.services.get(&service) {
                     set.ephemeral = before.ephemeral;
                     set.awaits_instances |= before.awaits_instances;
@@ -244,7 +244,7 @@ impl Model {
             Command::Naming(NamingCommand::ClusterPut {
                 service,
                 cluster,
-                set,
+                settings: set,
                 ephemeral,
             }) => {
                 if !self.services.contains_key(&service) && !self.accepts_kind(&service, ephemeral) {
@@ -267,7 +267,7 @@ impl Model {
                     let place = (service.clone(), endpoint);
                     let known = self.overrides.get(&place).and_then(|(set, _)| set.until_ms);
                     if patch
-                        .over_ms
+                        .if_expired_by_ms
                         .is_some_and(|now_ms| known.is_none_or(|until_ms| until_ms > now_ms))
                     {
                         continue;
@@ -321,28 +321,28 @@ impl Model {
         for (service, (set, _)) in &self.services {
             rows.push(ReplicatedNamingValue::Service {
                 service: service.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         for ((service, cluster), set) in &self.clusters {
             rows.push(ReplicatedNamingValue::Cluster {
                 service: service.clone(),
                 cluster: cluster.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         for ((service, endpoint), (set, _)) in &self.overrides {
             rows.push(ReplicatedNamingValue::Override {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         for ((service, endpoint), set) in &self.instances {
             rows.push(ReplicatedNamingValue::Instance {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         rows
@@ -498,11 +498,11 @@ fn events_are_emitted_once_per_change_in_log_order() {
         })),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
-    let event = |entry: usize, set| Event::NamingChanged {
+    let event = |entry: usize, value| Event::NamingChanged {
         change: ReplicatedNamingValue::Instance {
             service: service("s"),
             endpoint: endpoint_with_port(1),
-            set,
+            value,
         },
         index: entries[entry].index(),
     };
@@ -533,7 +533,7 @@ fn sweep_keeps_concurrently_changed_service() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),
-        set: ServiceMetadata::default(),
+        settings: ServiceMetadata::default(),
     });
     assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
     let (_, looked) = node
@@ -545,7 +545,7 @@ fn sweep_keeps_concurrently_changed_service() {
     let cluster = Command::Naming(NamingCommand::ClusterPut {
         service: service("s"),
         cluster: "c1".into(),
-        set: ClusterMetadata {
+        settings: ClusterMetadata {
             check_port: 80,
             use_instance_port: true,
             checker: "{}".into(),
@@ -607,7 +607,7 @@ fn deleted_namespace_keeps_services() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),
-        set: ServiceMetadata::default(),
+        settings: ServiceMetadata::default(),
     });
     assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
     let wanted = crate::namespace::NamespaceData {

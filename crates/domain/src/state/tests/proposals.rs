@@ -25,7 +25,7 @@ pub(super) fn user_author(name: &str) -> Author {
     Author {
         now_ms: 9,
         user: name.to_owned(),
-        standing: AuthorType::Person,
+        author_type: AuthorType::Person,
         ..Author::default()
     }
 }
@@ -126,13 +126,13 @@ pub(super) fn current_content(node: &Node) -> String {
 
 /// Returns every command that changes what clients read from `a`, or changes the rule itself.
 fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
-    let gray = |variant| Publish {
-        variant,
+    let gray = |version| Publish {
+        version,
         ..publish("x")
     };
-    let removal = |variant: Option<&str>| Removal {
+    let removal = |version: Option<&str>| Removal {
         key: key("a"),
-        variant: variant.map(str::to_owned),
+        gray_name: version.map(str::to_owned),
         authorship: authorship(1),
     };
     let id: ConfigId = node.reader().get(&key("a")).expect("the config").id;
@@ -158,7 +158,7 @@ fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
         ),
         (
             "batch",
-            Command::ConfigBatch(vec![Step::publish(publish("x"), StepPrecondition::Anything)]),
+            Command::ConfigBatch(vec![Step::publish(publish("x"), StepPrecondition::Any)]),
         ),
         (
             "delete the namespace",
@@ -241,7 +241,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     );
     assert_eq!(
         run_proposal_edit(one, two, &user_author("ann"), approve(), vec![]),
-        refused(ProposalError::Own)
+        refused(ProposalError::SelfApproval)
     );
     let program = Author {
         user: "bob".to_owned(),
@@ -249,7 +249,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     };
     assert_eq!(
         run_proposal_edit(one, two, &program, approve(), vec![]),
-        refused(ProposalError::NoPerson)
+        refused(ProposalError::NotLoggedInUser)
     );
     let password = AccessEdit::SetPassword {
         user: "cat".into(),
@@ -259,7 +259,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     run_access_edit(one, two, password);
     assert_eq!(
         run_proposal_edit(one, two, &user_author("cat"), approve(), vec![]),
-        refused(ProposalError::TooNew)
+        refused(ProposalError::AccountTooNew)
     );
     assert_eq!(
         run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
@@ -340,7 +340,7 @@ fn approver_needs_write_permission_and_preexisting_account() {
     let approve = || Edit::Approve { id, revision: id };
     assert_eq!(
         run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalError::NoRight)
+        Outcome::ProposalRefused(ProposalError::NoWritePermission)
     );
     // Ann also has an external account. It gets linked to a user who could approve.
     let link = AccessEdit::Link {
@@ -354,11 +354,11 @@ fn approver_needs_write_permission_and_preexisting_account() {
     run_access_edit(one, two, link);
     assert_eq!(
         run_proposal_edit(one, two, &user_author("cat"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalError::TooNew)
+        Outcome::ProposalRefused(ProposalError::AccountTooNew)
     );
     assert_eq!(
         run_proposal_edit(one, two, &user_author("nobody"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalError::NoPerson)
+        Outcome::ProposalRefused(ProposalError::NotLoggedInUser)
     );
 }
 
@@ -418,8 +418,8 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
     );
     assert_eq!(current_content(one), "two");
     assert_eq!(one.reader().next_scheduled_time_ms(), None);
-    let refused = run_proposal_edit(one, two, &server, publish(), vec![]);
-    assert_eq!(refused, Outcome::ProposalRefused(ProposalError::Ended));
+    let rejected = run_proposal_edit(one, two, &server, publish(), vec![]);
+    assert_eq!(rejected, Outcome::ProposalRefused(ProposalError::Ended));
 }
 
 #[test]

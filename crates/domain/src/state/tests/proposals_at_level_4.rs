@@ -242,7 +242,7 @@ fn author_is_limited_to_50_open_proposals() {
         let ids: Vec<_> = (0..50)
             .map(|_| open_proposal(&mut node, &mut log, "ann", "two"))
             .collect();
-        let step = Step::publish(publish("two"), StepPrecondition::Anything);
+        let step = Step::publish(publish("two"), StepPrecondition::Any);
         let outcome = run_proposal_edit(
             &mut node,
             &mut log,
@@ -309,34 +309,34 @@ fn external_roles_expire_after_30_days_or_on_departure() {
         id: "7".into(),
         name: "Lin".into(),
     };
-    let login = AccessEdit::CompanyLogin(ExternalLogin {
+    let login = AccessEdit::ExternalLogin(ExternalLogin {
         user: "lin".into(),
-        company: ExternalUser {
+        external: ExternalUser {
             account: account.clone(),
             roles: ["dev".into()].into(),
-            lacks_groups: false,
+            groups_missing: false,
             login_ms: 1,
-            has_left: false,
+            is_deactivated: false,
         },
     });
-    let answer = |login_ms| AccessEdit::CompanyAnswer {
+    let answer = |login_ms| AccessEdit::AccountStatus {
         account: account.clone(),
         login_ms,
     };
     let (mut cluster, at_ms) = (Cluster::with_feature_level(4), EXTERNAL_ROLES_TTL_MS + 100);
-    cluster.run_access_edit(AccessEdit::Begin {
+    cluster.run_access_edit(AccessEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("$2a$10$first"),
     });
     cluster.run_access_edit(login.clone());
     let id = cluster.approved_proposal("lin", publish("two"), Some(at_ms));
-    let refused = Outcome::ProposalRefused(ProposalError::NotAllowed);
+    let rejected = Outcome::ProposalRefused(ProposalError::NotAllowed);
     assert!(cluster.warnings(id).contains("30 days"));
-    assert_eq!(cluster.publish_at_time(id, at_ms), refused);
+    assert_eq!(cluster.publish_at_time(id, at_ms), rejected);
     cluster.run_access_edit(answer(Some(100)));
     assert_eq!(cluster.warnings(id), "");
     cluster.run_access_edit(answer(None));
-    assert_eq!(cluster.publish_at_time(id, at_ms), refused);
+    assert_eq!(cluster.publish_at_time(id, at_ms), rejected);
     cluster.run_access_edit(login);
     assert_eq!(cluster.publish_at_time(id, 50), Outcome::ProposalDone(id));
 }
@@ -461,12 +461,12 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
     };
     let removal = Removal {
         key: key("a"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(1),
     };
     let steps = [
-        Step::remove(removal, StepPrecondition::Anything),
-        Step::publish(publish("x"), StepPrecondition::Anything),
+        Step::remove(removal, StepPrecondition::Any),
+        Step::publish(publish("x"), StepPrecondition::Any),
     ];
     assert!(accepts(open_proposal_edit(None), &steps[..1]) && !accepts(open_proposal_edit(None), &steps));
     assert!(accepts(Edit::Withdraw { id: 1 }, &[]) && accepts(Edit::Approve { id: 1, revision: 1 }, &[]));

@@ -115,11 +115,11 @@ fn replay_and_compare(dir: &Path) -> ReplaySummary {
     assert_eq!(entries.last().expect("entries").index(), applied);
     let mut node = Node::new_joining(1);
     let _done = node.state_mut().apply(&entries).expect("applies");
-    let (stored, made) = (rows(&opened.tables), rows(node.state().tables()));
-    let places: HashSet<_> = stored.keys().chain(made.keys()).collect();
+    let (stored, created) = (rows(&opened.tables), rows(node.state().tables()));
+    let places: HashSet<_> = stored.keys().chain(created.keys()).collect();
     let different = places
         .into_iter()
-        .filter(|place| stored.get(*place) != made.get(*place));
+        .filter(|place| stored.get(*place) != created.get(*place));
     let mut different: Vec<_> = different.collect();
     different.sort();
     different.truncate(5);
@@ -210,7 +210,7 @@ const READY_LOG_MESSAGE: &str = "caught up with the leader";
 /// A server of the released version on free local ports.
 struct ReleasedServer {
     process: Child,
-    said: BufReader<ChildStderr>,
+    output: BufReader<ChildStderr>,
 }
 
 impl ReleasedServer {
@@ -224,14 +224,14 @@ impl ReleasedServer {
         ];
         let command = command.env_clear().envs(settings).env("RNACOS_DATA_DIR", dir);
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
-        let said = BufReader::new(process.stderr.take().expect("piped"));
-        ReleasedServer { process, said }
+        let output = BufReader::new(process.stderr.take().expect("piped"));
+        ReleasedServer { process, output }
     }
 
     fn wait_until_log_applied(&mut self) {
         let mut lines = String::new();
         while !lines.contains(READY_LOG_MESSAGE) {
-            let read = self.said.read_line(&mut lines).expect("text");
+            let read = self.output.read_line(&mut lines).expect("text");
             assert!(read > 0, "it ended: {lines}");
         }
     }

@@ -83,8 +83,8 @@ fn resources_survive_restart_and_removal_is_complete() {
     let (mut node, mut log) = Node::with_session();
     run_command(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX)).as_row();
     for name in ["a", "b"] {
-        let made = put_with_new_version(&prompt(name), &Resource::default(), "one");
-        assert_eq!(put(&mut node, &mut log, made), Outcome::ResourceDone);
+        let created = put_with_new_version(&prompt(name), &Resource::default(), "one");
+        assert_eq!(put(&mut node, &mut log, created), Outcome::ResourceDone);
     }
     let (before, digest) = (stored_resources(&node), node.state().digest);
     let mut node = node.restart(&log);

@@ -115,7 +115,7 @@ impl Log {
             term: last.term(),
             index: last.index().next(),
         };
-        let entry = Entry::seal(id, kind, payload, last.checksum);
+        let entry = Entry::with_checksum(id, kind, payload, last.checksum);
         self.entries.push(entry.clone());
         entry
     }

@@ -70,12 +70,12 @@ impl Workload {
                 .then(|| vec!["t".into(), "u".into()]),
             description: some(&mut self.random, "description"),
             encrypted_data_key: some(&mut self.random, "secret").unwrap_or_default(),
-            expectation: if self.random.one_in_n_chance(4) {
+            precondition: if self.random.one_in_n_chance(4) {
                 PublishPrecondition::Md5(expected)
             } else {
                 PublishPrecondition::None
             },
-            variant: self.random_version_selector(),
+            version: self.random_version_selector(),
             ..Publish::new(self.key(), content, self.authorship())
         }
     }
@@ -95,7 +95,7 @@ impl Workload {
             0..=11 => Command::ConfigPut(Box::new(self.publish())),
             12..=13 => Command::ConfigRemove(Removal {
                 key: self.key(),
-                variant: self
+                gray_name: self
                     .random
                     .one_in_n_chance(3)
                     .then(|| self.random.pick_word(&["beta", "tag_t1"]).to_owned()),

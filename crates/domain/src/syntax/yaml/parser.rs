@@ -35,7 +35,7 @@ enum State {
 
 /// The context of a value, which determines its allowed syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Position {
+enum NodeContext {
     Block,
     /// A key or value of a mapping, where a sequence need not be indented.
     InMapping,
@@ -115,7 +115,7 @@ impl<'a> Parser<'a> {
             | Token::StreamEnd => self.parse_document(),
             _ => {
                 self.states.push(State::DocumentEnd);
-                self.parse_node(Position::Block, false)
+                self.parse_node(NodeContext::Block, false)
             }
         }
     }
@@ -170,7 +170,7 @@ impl<'a> Parser<'a> {
             | Token::DocumentStart
             | Token::DocumentEnd
             | Token::StreamEnd => Ok(()),
-            _ => self.parse_node(Position::Block, false),
+            _ => self.parse_node(NodeContext::Block, false),
         }
     }
 
@@ -189,7 +189,7 @@ impl<'a> Parser<'a> {
                 self.states.push(State::BlockEntry);
                 match self.next()? {
                     Token::BlockEntry | Token::BlockEnd => Ok(()),
-                    _ => self.parse_node(Position::Block, false),
+                    _ => self.parse_node(NodeContext::Block, false),
                 }
             }
             (Token::BlockEnd, _) => Ok(()),
@@ -205,7 +205,7 @@ impl<'a> Parser<'a> {
         self.states.push(State::IndentlessEntry);
         match self.next()? {
             Token::BlockEntry | Token::Key | Token::Value | Token::BlockEnd => Ok(()),
-            _ => self.parse_node(Position::Block, false),
+            _ => self.parse_node(NodeContext::Block, false),
         }
     }
 
@@ -216,7 +216,7 @@ impl<'a> Parser<'a> {
                 self.states.push(State::BlockValue);
                 match self.next()? {
                     Token::Key | Token::Value | Token::BlockEnd => Ok(()),
-                    _ => self.parse_node(Position::InMapping, true),
+                    _ => self.parse_node(NodeContext::InMapping, true),
                 }
             }
             (Token::BlockEnd, _) => {
@@ -234,11 +234,11 @@ impl<'a> Parser<'a> {
                 self.scanner.take()?;
                 match self.next()? {
                     Token::Key | Token::Value | Token::BlockEnd => Ok(()),
-                    _ => self.parse_node(Position::InMapping, false),
+                    _ => self.parse_node(NodeContext::InMapping, false),
                 }
             }
             // SnakeYAML treats a scalar without a preceding `:` as the value.
-            Token::Scalar(..) => self.parse_node(Position::InMapping, false),
+            Token::Scalar(..) => self.parse_node(NodeContext::InMapping, false),
             _ => Ok(()),
         }
     }
@@ -253,7 +253,7 @@ impl<'a> Parser<'a> {
             self.states.push(State::PairKey);
             return Ok(());
         }
-        self.parse_node(Position::Flow, false)
+        self.parse_node(NodeContext::Flow, false)
     }
 
     /// Consumes a comma, unless this is the first entry. Returns false at the closing bracket, which is also consumed.
@@ -276,7 +276,7 @@ impl<'a> Parser<'a> {
         self.states.push(State::PairValue);
         match self.next()? {
             Token::Value | Token::FlowEntry | Token::FlowSequenceEnd => Ok(()),
-            _ => self.parse_node(Position::Flow, false),
+            _ => self.parse_node(NodeContext::Flow, false),
         }
     }
 
@@ -287,7 +287,7 @@ impl<'a> Parser<'a> {
         self.scanner.take()?;
         match self.next()? {
             Token::FlowEntry | Token::FlowSequenceEnd => Ok(()),
-            _ => self.parse_node(Position::Flow, false),
+            _ => self.parse_node(NodeContext::Flow, false),
         }
     }
 
@@ -300,13 +300,13 @@ impl<'a> Parser<'a> {
         if self.next()? != Token::Key {
             // A key without a value.
             self.states.push(State::FlowKey(false));
-            return self.parse_node(Position::Flow, true);
+            return self.parse_node(NodeContext::Flow, true);
         }
         self.scanner.take()?;
         self.states.push(State::FlowValue);
         match self.next()? {
             Token::Value | Token::FlowEntry | Token::FlowMappingEnd => Ok(()),
-            _ => self.parse_node(Position::Flow, true),
+            _ => self.parse_node(NodeContext::Flow, true),
         }
     }
 
@@ -318,12 +318,12 @@ impl<'a> Parser<'a> {
         self.scanner.take()?;
         match self.next()? {
             Token::FlowEntry | Token::FlowMappingEnd => Ok(()),
-            _ => self.parse_node(Position::Flow, false),
+            _ => self.parse_node(NodeContext::Flow, false),
         }
     }
 
     /// Parses a node with its anchor and tag. For a sequence or mapping, only the start is consumed.
-    fn parse_node(&mut self, position: Position, is_key: bool) -> Result<()> {
+    fn parse_node(&mut self, position: NodeContext, is_key: bool) -> Result<()> {
         if let (Token::Alias(name), place) = self.scanner.peek()? {
             self.scanner.take()?;
             if !self.anchors.contains(self.scanner.span_chars(name)) {
@@ -334,7 +334,7 @@ impl<'a> Parser<'a> {
         let (has_properties, has_tag) = self.parse_node_properties()?;
         let (token, place) = self.scanner.peek()?;
         let started = match (token, position) {
-            (Token::BlockEntry, Position::InMapping) => {
+            (Token::BlockEntry, NodeContext::InMapping) => {
                 self.states.push(State::IndentlessEntry);
                 return Ok(());
             }
@@ -347,8 +347,8 @@ impl<'a> Parser<'a> {
             }
             (Token::FlowSequenceStart, _) => State::FlowEntry(true),
             (Token::FlowMappingStart, _) => State::FlowKey(true),
-            (Token::BlockSequenceStart, Position::Block | Position::InMapping) => State::BlockEntry,
-            (Token::BlockMappingStart, Position::Block | Position::InMapping) => State::BlockKey,
+            (Token::BlockSequenceStart, NodeContext::Block | NodeContext::InMapping) => State::BlockEntry,
+            (Token::BlockMappingStart, NodeContext::Block | NodeContext::InMapping) => State::BlockKey,
             // Nothing follows the anchor or the tag: the value is empty.
             _ if has_properties => return Ok(()),
             _ => return Err(unexpected_token(token, place, "a value")),

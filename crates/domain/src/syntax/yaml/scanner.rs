@@ -99,13 +99,13 @@ struct SimpleKey {
     /// Whether the line is invalid without a `:`.
     is_required: bool,
     at: usize,
-    place: SourcePosition,
+    position: SourcePosition,
 }
 
 pub(super) struct Scanner<'a> {
     chars: &'a [char],
     at: usize,
-    place: SourcePosition,
+    position: SourcePosition,
     /// Tokens that have not been consumed yet.
     tokens: VecDeque<(Token, SourcePosition)>,
     taken: usize,
@@ -173,7 +173,7 @@ impl<'a> Scanner<'a> {
         Scanner {
             chars,
             at: 0,
-            place: SourcePosition::default(),
+            position: SourcePosition::default(),
             tokens: VecDeque::new(),
             taken: 0,
             is_done: false,
@@ -196,7 +196,7 @@ impl<'a> Scanner<'a> {
         while self.needs_more_tokens()? {
             self.fetch_next_token()?;
         }
-        Ok(*self.tokens.front().unwrap_or(&(Token::StreamEnd, self.place)))
+        Ok(*self.tokens.front().unwrap_or(&(Token::StreamEnd, self.position)))
     }
 
     /// Consumes the next token.
@@ -228,7 +228,7 @@ impl<'a> Scanner<'a> {
         let in_block = self.flow_level == 0;
         match found {
             END_OF_INPUT => self.scan_stream_end(),
-            '%' if self.place.column == 0 => self.scan_directive(),
+            '%' if self.position.column == 0 => self.scan_directive(),
             '-' | '.' if self.is_document_marker() => self.scan_document_marker(found),
             '-' if is_blank(next) => self.scan_block_entry(),
             '[' => self.scan_flow_start(Token::FlowSequenceStart),
@@ -296,7 +296,7 @@ impl<'a> Scanner<'a> {
     /// the search stops at the first one that is still possible.
     fn drop_stale_keys(&mut self) -> Result<()> {
         while let Some(key) = self.keys.front() {
-            if key.place.line == self.place.line && self.at - key.at <= SIMPLE_KEY_MAX {
+            if key.position.line == self.position.line && self.at - key.at <= SIMPLE_KEY_MAX {
                 break;
             }
             Scanner::check_key_not_required(*key)?;
@@ -307,7 +307,7 @@ impl<'a> Scanner<'a> {
 
     fn check_key_not_required(key: SimpleKey) -> Result<()> {
         if key.is_required {
-            return Err(key.place.error("missing `:` after this key"));
+            return Err(key.position.error("missing `:` after this key"));
         }
         Ok(())
     }
@@ -323,7 +323,7 @@ impl<'a> Scanner<'a> {
             token: self.taken + self.tokens.len(),
             is_required,
             at: self.at,
-            place: self.place,
+            position: self.position,
         });
         Ok(())
     }
@@ -435,9 +435,9 @@ impl<'a> Scanner<'a> {
     fn scan_value(&mut self) -> Result<()> {
         if let Some(key) = self.take_key() {
             let number = key.token.saturating_sub(self.taken).min(self.tokens.len());
-            self.tokens.insert(number, (Token::Key, key.place));
-            if self.flow_level == 0 && self.push_indent(column_to_isize(key.place.column)) {
-                self.tokens.insert(number, (Token::BlockMappingStart, key.place));
+            self.tokens.insert(number, (Token::Key, key.position));
+            if self.flow_level == 0 && self.push_indent(column_to_isize(key.position.column)) {
+                self.tokens.insert(number, (Token::BlockMappingStart, key.position));
             }
             self.allows_key = false;
         } else {
@@ -465,7 +465,7 @@ impl<'a> Scanner<'a> {
         self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
-        let place = self.place;
+        let place = self.position;
         self.advance_chars(1);
         let name = self.skip_while(is_word_char);
         if name.begin == name.end || !is_blank(self.peek_char(0)) {
@@ -526,7 +526,7 @@ impl<'a> Scanner<'a> {
     fn scan_anchor(&mut self, indicator: char) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
-        let place = self.place;
+        let place = self.position;
         self.advance_chars(1);
         let ends = |found| {
             is_blank(found) || matches!(found, ':' | ',' | '[' | ']' | '{' | '}' | '/' | '.' | '*' | '&')
@@ -549,7 +549,7 @@ impl<'a> Scanner<'a> {
     fn scan_tag(&mut self) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
-        let (place, next) = (self.place, self.peek_char(1));
+        let (place, next) = (self.position, self.peek_char(1));
         let mut handle = Span::default();
         if next == '<' {
             self.advance_chars(2);
@@ -618,7 +618,7 @@ impl<'a> Scanner<'a> {
     fn scan_block_scalar(&mut self) -> Result<()> {
         self.allows_key = true;
         self.drop_key()?;
-        let place = self.place;
+        let place = self.position;
         self.advance_chars(1);
         let given = self.scan_block_indicators()?;
         self.scan_rest_of_line()?;
@@ -628,7 +628,7 @@ impl<'a> Scanner<'a> {
             None => self.scan_block_indentation().max(least),
         };
         self.skip_block_breaks(indent);
-        while self.place.column == indent && self.peek_char(0) != END_OF_INPUT {
+        while self.position.column == indent && self.peek_char(0) != END_OF_INPUT {
             self.skip_line();
             self.skip_line_break();
             self.skip_block_breaks(indent);
@@ -658,13 +658,13 @@ impl<'a> Scanner<'a> {
 
     /// The maximum indentation of the leading empty lines and the first content line.
     fn scan_block_indentation(&mut self) -> usize {
-        let mut most = 0;
+        let mut max = 0;
         loop {
             if self.peek_char(0) == ' ' {
                 self.advance_chars(1);
-                most = most.max(self.place.column);
+                max = max.max(self.position.column);
             } else if !self.skip_line_break() {
-                return most;
+                return max;
             }
         }
     }
@@ -672,7 +672,7 @@ impl<'a> Scanner<'a> {
     /// Skips empty lines, and the indentation of the next one.
     fn skip_block_breaks(&mut self, indent: usize) {
         loop {
-            while self.place.column < indent && self.peek_char(0) == ' ' {
+            while self.position.column < indent && self.peek_char(0) == ' ' {
                 self.advance_chars(1);
             }
             if !self.skip_line_break() {
@@ -684,7 +684,7 @@ impl<'a> Scanner<'a> {
     fn scan_quoted_scalar(&mut self, quote: char) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
-        let place = self.place;
+        let place = self.position;
         self.advance_chars(1);
         let begin = self.at;
         while self.peek_char(0) != quote || (quote == '\'' && self.peek_char(1) == quote) {
@@ -699,7 +699,7 @@ impl<'a> Scanner<'a> {
         let span = Span { begin, end: self.at };
         self.advance_chars(1);
         let style = match quote {
-            _ if place.line != self.place.line => Style::Long,
+            _ if place.line != self.position.line => Style::Long,
             '"' => Style::Double,
             _ => Style::Single,
         };
@@ -748,7 +748,7 @@ impl<'a> Scanner<'a> {
     fn scan_plain_scalar(&mut self) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
-        let (place, begin) = (self.place, self.at);
+        let (place, begin) = (self.position, self.at);
         let mut span = Span { begin, end: begin };
         let mut is_long = false;
         while self.peek_char(0) != '#' {
@@ -758,7 +758,7 @@ impl<'a> Scanner<'a> {
             }
             self.allows_key = false;
             span.end = part.end;
-            is_long = self.place.line != place.line;
+            is_long = self.position.line != place.line;
             let may_go_on = self.skip_plain_blanks();
             if !may_go_on || (self.flow_level == 0 && self.column() <= self.indent) {
                 break;
@@ -796,7 +796,7 @@ impl<'a> Scanner<'a> {
         self.allows_key = true;
         loop {
             // Three dashes end a plain scalar, regardless of what follows.
-            if self.chars.get(self.at..self.at + 3) == Some(&['-'; 3]) && self.place.column == 0
+            if self.chars.get(self.at..self.at + 3) == Some(&['-'; 3]) && self.position.column == 0
                 || self.is_document_marker()
             {
                 return false;
@@ -815,7 +815,7 @@ impl<'a> Scanner<'a> {
     fn is_document_marker(&self) -> bool {
         let mark = self.chars.get(self.at..self.at + 3);
         let is_mark = mark == Some(&['-'; 3]) || mark == Some(&['.'; 3]);
-        self.place.column == 0 && is_mark && is_blank(self.peek_char(3))
+        self.position.column == 0 && is_mark && is_blank(self.peek_char(3))
     }
 
     /// The character `ahead` positions after the current one.
@@ -830,10 +830,10 @@ impl<'a> Scanner<'a> {
             };
             self.at += 1;
             if is_line_break(found) && !(found == '\r' && matches!(self.peek_char(0), '\n' | END_OF_INPUT)) {
-                self.place.line += 1;
-                self.place.column = 0;
+                self.position.line += 1;
+                self.position.column = 0;
             } else if found != '\u{feff}' {
-                self.place.column += 1;
+                self.position.column += 1;
             }
         }
     }
@@ -865,7 +865,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn push(&mut self, token: Token) {
-        self.tokens.push_back((token, self.place));
+        self.tokens.push_back((token, self.position));
     }
 
     /// Adds a token of one character.
@@ -875,11 +875,11 @@ impl<'a> Scanner<'a> {
     }
 
     fn column(&self) -> isize {
-        column_to_isize(self.place.column)
+        column_to_isize(self.position.column)
     }
 
-    fn error(&self, why: impl Into<String>) -> PositionedError {
-        self.place.error(why)
+    fn error(&self, reason: impl Into<String>) -> PositionedError {
+        self.position.error(reason)
     }
 }
 

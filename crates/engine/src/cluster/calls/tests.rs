@@ -9,15 +9,15 @@ use super::*;
 #[test]
 fn calls_round_trip() {
     let calls = [
-        Call::Join(member(3)),
+        Call::Join(sample_member(3)),
         Call::Status,
-        Call::Change(Change::Add(member(4))),
+        Call::Change(Change::Add(sample_member(4))),
         Call::Change(Change::Remove(NodeId(2))),
-        Call::Change(Change::Readdress(member(1))),
+        Call::Change(Change::Readdress(sample_member(1))),
         Call::Transfer(None),
         Call::Transfer(Some(NodeId(2))),
-        Call::WhoAreYou,
-        Call::Ask(Bytes::from_static(b"{}")),
+        Call::Identify,
+        Call::Query(Bytes::from_static(b"{}")),
     ];
     for call in calls {
         assert_eq!(Call::decode(&call.encode()), Ok(call));
@@ -59,12 +59,12 @@ fn unknown_call_is_distinguished_from_malformed_call() {
     assert_eq!(Call::decode(&[0xff]), Err(CallDecodeError::Malformed));
     let nobody = Call::Join(Member {
         id: NodeId(0),
-        ..member(1)
+        ..sample_member(1)
     });
     assert_eq!(Call::decode(&nobody.encode()), Err(CallDecodeError::Malformed));
     let no_address = Call::Join(Member {
         address: "a\nb:1".into(),
-        ..member(1)
+        ..sample_member(1)
     });
     assert_eq!(
         Call::decode(&no_address.encode()),
@@ -92,7 +92,7 @@ fn sample_replies() -> Vec<CallReply> {
     };
     let whys = [
         CallRejectionReason::NotLeader(None),
-        CallRejectionReason::NotLeader(Some(member(2))),
+        CallRejectionReason::NotLeader(Some(sample_member(2))),
         CallRejectionReason::Core(Refusal::OtherIncarnation(NodeId(3))),
         CallRejectionReason::Unavailable,
         CallRejectionReason::NotAllowed,
@@ -100,7 +100,7 @@ fn sample_replies() -> Vec<CallReply> {
     ];
     let mut replies: Vec<CallReply> = whys
         .into_iter()
-        .map(|why| CallReply::rejection(why, "a sentence"))
+        .map(|reason| CallReply::rejection(reason, "a sentence"))
         .collect();
     replies.extend([
         CallReply::Done(MembershipChange::default()),
@@ -108,20 +108,20 @@ fn sample_replies() -> Vec<CallReply> {
         CallReply::Done(MembershipChange {
             at: Some(at),
             cluster_id: Some(ClusterId(7)),
-            configuration: configuration(),
+            configuration: sample_configuration(),
         }),
-        CallReply::Presence(NodePresence {
-            identity: identity(),
-            configuration: configuration(),
+        CallReply::Presence(NodeDescription {
+            identity: sample_identity(),
+            configuration: sample_configuration(),
         }),
         CallReply::Status(Box::new(StatusReport {
-            identity: identity(),
-            status: status(),
+            identity: sample_identity(),
+            status: sample_status(),
             space: DiskSpaceLevel::Critical,
             failure: Some("the log: a sync failed".to_owned()),
             warnings: vec!["two processes run as node 2".to_owned()],
             notices: vec!["a certificate ends".to_owned()],
-            shares: vec![LimitUsage::new(LimitUsage::CONNECTIONS, 3, 4)],
+            limit_usage: vec![LimitUsage::new(LimitUsage::CONNECTIONS, 3, 4)],
             dns: Some("*.nacos at 127.0.0.1:5353, for namespace public".to_owned()),
             replica_state: Some(ReplicaState::Lagging),
             quarantined_logs: vec![QuarantinedLog {
@@ -131,20 +131,20 @@ fn sample_replies() -> Vec<CallReply> {
                     index: raft::Index(812),
                 },
             }],
-            left_behind: Some("node 3 has left".to_owned()),
+            recovered_peer_warning: Some("node 3 has left".to_owned()),
             divergences: vec![Divergence {
                 node: NodeId(2),
                 from: vec![NodeId(1), NodeId(3)],
                 from_majority: true,
                 since: Index(9),
-                equal: Index(7),
+                last_equal_index: Index(7),
             }],
         })),
     ]);
     replies
 }
 
-fn member(id: u64) -> Member {
+fn sample_member(id: u64) -> Member {
     Member {
         id: NodeId(id),
         incarnation: Incarnation(100 + id),
@@ -152,8 +152,8 @@ fn member(id: u64) -> Member {
     }
 }
 
-fn configuration() -> Configuration {
-    let members = [1, 2, 3].map(|id| (NodeId(id), member(id)));
+fn sample_configuration() -> Configuration {
+    let members = [1, 2, 3].map(|id| (NodeId(id), sample_member(id)));
     Configuration {
         members: members.into(),
         voters: [NodeId(1), NodeId(2)].into(),
@@ -161,7 +161,7 @@ fn configuration() -> Configuration {
     }
 }
 
-fn identity() -> Identity {
+fn sample_identity() -> Identity {
     Identity {
         cluster_id: Some(ClusterId(u128::MAX)),
         node_id: NodeId(2),
@@ -173,7 +173,7 @@ fn identity() -> Identity {
     }
 }
 
-fn status() -> Status {
+fn sample_status() -> Status {
     let peer = PeerStatus {
         id: NodeId(1),
         matched: Index(7),
@@ -200,7 +200,7 @@ fn status() -> Status {
             leader_term: Term(2),
             leader: NodeId(2),
         }),
-        configuration: configuration(),
+        configuration: sample_configuration(),
         uncommitted_bytes: 77,
         peers: vec![peer],
     }

@@ -10,20 +10,20 @@ const CLUSTER: ClusterId = ClusterId(0xc1);
 #[test]
 fn both_sides_learn_peer_identity() {
     let token = ClusterToken::new("secret");
-    let (verdict, answer) = run_handshake(
+    let (verdict, response) = run_handshake(
         &token,
         &token,
         CallerKind::Member,
-        &node(1),
+        &node_identity(1),
         ExpectedPeer::default(),
-        &node(2),
+        &node_identity(2),
     );
     assert_eq!(verdict.result, Ok(VERSION));
     assert_eq!(
         verdict.caller,
-        Some((CallerKind::Member, node(1), ExpectedPeer::default()))
+        Some((CallerKind::Member, node_identity(1), ExpectedPeer::default()))
     );
-    assert_eq!(answer, Ok((VERSION, node(2))));
+    assert_eq!(response, Ok((VERSION, node_identity(2))));
 }
 
 #[test]
@@ -39,17 +39,17 @@ fn wrong_or_missing_token_is_reported_before_parsing() {
         (set, unset, HandshakeRejection::TokenUnset),
     ];
     for (caller, server, expected) in cases {
-        let (verdict, answer) = run_handshake(
+        let (verdict, response) = run_handshake(
             &caller,
             &server,
             CallerKind::Member,
-            &node(1),
+            &node_identity(1),
             ExpectedPeer::default(),
-            &node(2),
+            &node_identity(2),
         );
         assert_eq!(verdict.caller, None);
         assert_eq!(verdict.result, Err(expected.clone()));
-        assert_eq!(answer, Err(HandshakeError::Refused(expected)));
+        assert_eq!(response, Err(HandshakeError::Refused(expected)));
     }
 }
 
@@ -60,7 +60,7 @@ fn valid_proof_of_malformed_hello_is_rejected() {
     for hello in [&b"\xff\xff"[..], b""] {
         let hello = Bytes::copy_from_slice(hello);
         let proof = token.caller_proof(&challenge, &hello);
-        let verdict = verify(&token, &node(2), &challenge, &proof, &hello);
+        let verdict = verify_hello(&token, &node_identity(2), &challenge, &proof, &hello);
         assert_eq!(verdict.result, Err(HandshakeRejection::Malformed));
     }
 }
@@ -72,13 +72,13 @@ fn hello_is_invalid_for_another_challenge() {
         &token,
         fresh_nonce(),
         CallerKind::Member,
-        &node(1),
+        &node_identity(1),
         ExpectedPeer::default(),
     );
     let Frame::Hello(proof, hello) = frame else {
         panic!("not a hello")
     };
-    let verdict = verify(&token, &node(2), &fresh_nonce(), &proof, &hello);
+    let verdict = verify_hello(&token, &node_identity(2), &fresh_nonce(), &proof, &hello);
     assert_eq!(verdict.result, Err(HandshakeRejection::TokenWrong));
 }
 
@@ -90,23 +90,23 @@ fn reflected_handshake_proof_is_rejected() {
         &token,
         challenge,
         CallerKind::Member,
-        &node(1),
+        &node_identity(1),
         ExpectedPeer::default(),
     );
     let Frame::Hello(proof, hello) = frame else {
         panic!("not a hello")
     };
     assert_eq!(
-        caller.verify(Frame::Answer(proof, hello)),
-        Err(HandshakeError::Unproved)
+        caller.verify(Frame::Response(proof, hello)),
+        Err(HandshakeError::ServerUnauthenticated)
     );
     let forged = pb::Answer {
         body: Some(pb::answer::Body::Welcome(pb::Welcome::default())),
     };
     let forged = Bytes::from(forged.encode_to_vec());
     assert_eq!(
-        caller.verify(Frame::Answer([0; 32], forged)),
-        Err(HandshakeError::Unproved)
+        caller.verify(Frame::Response([0; 32], forged)),
+        Err(HandshakeError::ServerUnauthenticated)
     );
 }
 
@@ -121,13 +121,13 @@ fn identity_mismatch_is_rejected_with_reason() {
         incarnation,
         ..ExpectedPeer::default()
     };
-    let mut stranger = node(1);
+    let mut stranger = node_identity(1);
     stranger.cluster_id = Some(ClusterId(0xbad));
-    let mut outside = node(1);
+    let mut outside = node_identity(1);
     outside.cluster_id = None;
     let cases = [
         (
-            node(1),
+            node_identity(1),
             target(NodeId(3), None),
             HandshakeRejection::OtherNode {
                 expected: NodeId(3),
@@ -135,7 +135,7 @@ fn identity_mismatch_is_rejected_with_reason() {
             },
         ),
         (
-            node(1),
+            node_identity(1),
             target(NodeId(2), incarnation(9)),
             HandshakeRejection::OtherIncarnation {
                 node: NodeId(2),
@@ -156,21 +156,21 @@ fn identity_mismatch_is_rejected_with_reason() {
             },
         ),
         (
-            node(2),
+            node_identity(2),
             target(NodeId(2), None),
             HandshakeRejection::SameNode(NodeId(2)),
         ),
     ];
     let token = ClusterToken::new("secret");
     for (caller, target, expected) in cases {
-        let (verdict, answer) = run_handshake(&token, &token, CallerKind::Member, &caller, target, &node(2));
+        let (verdict, response) = run_handshake(&token, &token, CallerKind::Member, &caller, target, &node_identity(2));
         assert_eq!(verdict.result, Err(expected.clone()));
         assert_eq!(
             verdict.caller,
             Some((CallerKind::Member, caller, target)),
             "the owner is told who came"
         );
-        assert_eq!(answer, Err(HandshakeError::Refused(expected)));
+        assert_eq!(response, Err(HandshakeError::Refused(expected)));
     }
     let (verdict, _) = run_handshake(
         &token,
@@ -178,7 +178,7 @@ fn identity_mismatch_is_rejected_with_reason() {
         CallerKind::Member,
         &outside,
         ExpectedPeer::default(),
-        &node(2),
+        &node_identity(2),
     );
     assert!(matches!(
         verdict.result,
@@ -189,7 +189,7 @@ fn identity_mismatch_is_rejected_with_reason() {
 #[test]
 fn node_without_cluster_rejects_callers_but_learns_their_identity() {
     let token = ClusterToken::new("secret");
-    let mut founder = node(2);
+    let mut founder = node_identity(2);
     founder.cluster_id = None;
     let target = ExpectedPeer {
         cluster_id: Some(CLUSTER),
@@ -197,29 +197,29 @@ fn node_without_cluster_rejects_callers_but_learns_their_identity() {
         incarnation: None,
         ..ExpectedPeer::default()
     };
-    let (verdict, answer) = run_handshake(&token, &token, CallerKind::Member, &node(1), target, &founder);
+    let (verdict, response) = run_handshake(&token, &token, CallerKind::Member, &node_identity(1), target, &founder);
     let expected = HandshakeRejection::NotFormed {
         node: NodeId(2),
         incarnation: Incarnation(102),
     };
     assert_eq!(verdict.result, Err(expected.clone()));
-    assert_eq!(verdict.caller, Some((CallerKind::Member, node(1), target)));
-    assert_eq!(answer, Err(HandshakeError::Refused(expected)));
+    assert_eq!(verdict.caller, Some((CallerKind::Member, node_identity(1), target)));
+    assert_eq!(response, Err(HandshakeError::Refused(expected)));
 }
 
 #[test]
 fn joiners_and_operators_need_no_cluster_id() {
     let token = ClusterToken::new("secret");
-    let mut joiner = node(3);
+    let mut joiner = node_identity(3);
     joiner.cluster_id = None;
     for (kind, caller) in [
         (CallerKind::Joiner, joiner),
         (CallerKind::Operator, Identity::operator()),
     ] {
-        let (verdict, answer) =
-            run_handshake(&token, &token, kind, &caller, ExpectedPeer::default(), &node(2));
+        let (verdict, response) =
+            run_handshake(&token, &token, kind, &caller, ExpectedPeer::default(), &node_identity(2));
         assert_eq!(verdict.result, Ok(VERSION));
-        assert_eq!(answer, Ok((VERSION, node(2))));
+        assert_eq!(response, Ok((VERSION, node_identity(2))));
     }
 }
 
@@ -233,27 +233,27 @@ fn caller_rejects_unexpected_server() {
         ..ExpectedPeer::default()
     };
     let challenge = fresh_nonce();
-    let (frame, caller) = ClientHandshake::respond(&token, challenge, CallerKind::Member, &node(1), target);
+    let (frame, caller) = ClientHandshake::respond(&token, challenge, CallerKind::Member, &node_identity(1), target);
     let Frame::Hello(_, hello) = frame else {
         panic!("not a hello")
     };
     let welcome = pb::Welcome {
         version: VERSION,
-        door: Some(node(2).to_proto()),
+        door: Some(node_identity(2).to_proto()),
     };
-    let answer = Bytes::from(
+    let response = Bytes::from(
         pb::Answer {
             body: Some(pb::answer::Body::Welcome(welcome)),
         }
         .encode_to_vec(),
     );
-    let proof = token.server_proof(&challenge, &hello, &answer);
+    let proof = token.server_proof(&challenge, &hello, &response);
     let expected = HandshakeRejection::OtherNode {
         expected: NodeId(3),
         found: NodeId(2),
     };
     assert_eq!(
-        caller.verify(Frame::Answer(proof, answer)),
+        caller.verify(Frame::Response(proof, response)),
         Err(HandshakeError::Refused(expected))
     );
 }
@@ -263,8 +263,8 @@ fn frames_decode_at_any_split_and_garbage_is_rejected() {
     let frames = [
         Frame::Challenge([7; 32]),
         Frame::Hello([1; 32], Bytes::from_static(b"hello")),
-        Frame::Answer([2; 32], Bytes::new()),
-        Frame::Refused(HandshakeRejection::TokenMissing),
+        Frame::Response([2; 32], Bytes::new()),
+        Frame::Rejected(HandshakeRejection::TokenMissing),
     ];
     for frame in frames {
         let bytes = frame.to_bytes();
@@ -286,7 +286,7 @@ fn frames_decode_at_any_split_and_garbage_is_rejected() {
     }
 }
 
-fn node(id: u64) -> Identity {
+fn node_identity(id: u64) -> Identity {
     Identity {
         cluster_id: Some(CLUSTER),
         node_id: NodeId(id),
@@ -312,9 +312,9 @@ fn run_handshake(
     let Frame::Hello(proof, hello) = round_trip(&hello) else {
         panic!("not a hello")
     };
-    let verdict = verify(door_token, server, &challenge, &proof, &hello);
-    let answer = caller.verify(round_trip(&verdict.reply));
-    (verdict, answer)
+    let verdict = verify_hello(door_token, server, &challenge, &proof, &hello);
+    let response = caller.verify(round_trip(&verdict.reply));
+    (verdict, response)
 }
 
 fn round_trip(frame: &Frame) -> Frame {

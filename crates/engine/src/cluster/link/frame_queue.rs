@@ -39,7 +39,7 @@ impl FrameQueue {
 
     pub(super) fn push(&self, frame: Bytes) -> Result<(), FrameRejected> {
         let mut waiting = self.lock();
-        let bytes = waiting.bytes + weight_bytes(&frame);
+        let bytes = waiting.bytes + frame_memory_bytes(&frame);
         if waiting.closed || bytes > self.bytes_max || frame.len() > LINK_FRAME_BYTES_MAX {
             return Err(FrameRejected);
         }
@@ -67,7 +67,7 @@ impl FrameQueue {
         let mut waiting = self.lock();
         let mut taken = 0;
         while let Some(frame) = waiting.frames.front() {
-            let weight = weight_bytes(frame);
+            let weight = frame_memory_bytes(frame);
             if taken > 0 && taken + weight > bytes {
                 break;
             }
@@ -83,7 +83,7 @@ impl FrameQueue {
         waiting.bytes = waiting.bytes.saturating_sub(taken);
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn queued_bytes(&self) -> usize {
         self.lock().bytes
     }
 
@@ -106,7 +106,7 @@ impl FrameQueue {
     }
 }
 
-fn weight_bytes(frame: &Bytes) -> usize {
+fn frame_memory_bytes(frame: &Bytes) -> usize {
     frame.len() + FRAME_OVERHEAD_BYTES
 }
 
@@ -127,16 +127,16 @@ mod tests {
         );
         let mut taken = Vec::new();
         let bytes = queue.take(&mut taken, 600);
-        assert_eq!((taken.len(), bytes, queue.bytes()), (1, 500, 1_000));
+        assert_eq!((taken.len(), bytes, queue.queued_bytes()), (1, 500, 1_000));
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected), "still on its way");
         queue.release(bytes);
         assert_eq!(queue.push(frame.clone()), Ok(()));
         assert_eq!(queue.take(&mut taken, 1), 500, "one alone may be larger");
         queue.close();
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected));
-        assert_eq!((queue.take(&mut taken, 1_000), queue.bytes()), (0, 0));
+        assert_eq!((queue.take(&mut taken, 1_000), queue.queued_bytes()), (0, 0));
         queue.release(500);
-        assert_eq!(queue.bytes(), 0);
+        assert_eq!(queue.queued_bytes(), 0);
     }
 
     #[test]

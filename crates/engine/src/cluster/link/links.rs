@@ -63,7 +63,7 @@ pub struct LinkCounts {
     pub malformed: AtomicU64,
     /// Links ended because this process had been suspended, detected by [`LinkService::was_suspended`] or reported by
     /// [`Links::reset`].
-    pub late: AtomicU64,
+    pub closed_after_suspension: AtomicU64,
 }
 
 /// State of a link, for metrics and the console.
@@ -85,7 +85,7 @@ pub(super) enum LinkEndReason {
     /// The link was closed, replaced by a newer link, or reset before it was established.
     Closed,
     /// This process had been suspended for too long.
-    Late,
+    Suspended,
     /// The connection failed, or the peer closed it.
     Broken(StreamError),
     /// The peer sent a malformed frame.
@@ -134,7 +134,7 @@ impl Links {
         self.0.epoch_counter(kind).fetch_add(1, Ordering::SeqCst);
         let open = self.0.lock_open_links();
         for link in open.values().filter(|link| link.kind() == kind) {
-            self.0.counts.late.fetch_add(1, Ordering::Relaxed);
+            self.0.counts.closed_after_suspension.fetch_add(1, Ordering::Relaxed);
             link.close();
         }
     }
@@ -186,21 +186,21 @@ impl Links {
             () = hub.shutdown.wait_for_signal() => LinkEndReason::Closed,
         };
         hub.record_end(&link, &end);
-        stream.send_reset(end.reason());
+        stream.send_reset(end.http2_reset_reason());
     }
 }
 
 fn reject_link(mut respond: SendResponse<Bytes>) {
-    let mut refusal = Response::new(());
-    *refusal.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-    let _ = respond.send_response(refusal, true);
+    let mut rejection = Response::new(());
+    *rejection.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    let _ = respond.send_response(rejection, true);
 }
 
 impl LinkEndReason {
-    pub(super) fn reason(&self) -> Reason {
+    pub(super) fn http2_reset_reason(&self) -> Reason {
         match self {
             LinkEndReason::Malformed(_) => Reason::PROTOCOL_ERROR,
-            LinkEndReason::Closed | LinkEndReason::Late | LinkEndReason::Broken(_) => Reason::CANCEL,
+            LinkEndReason::Closed | LinkEndReason::Suspended | LinkEndReason::Broken(_) => Reason::CANCEL,
         }
     }
 }
@@ -222,7 +222,7 @@ impl LinkHub {
         for peer in members.filter(|peer| own < peer.id()) {
             if peer.try_claim_link_start() {
                 for kind in LinkKind::ALL {
-                    self.shutdown.spawn_while_running(outbound::maintain_link(
+                    self.shutdown.spawn_until_shutdown(outbound::maintain_link(
                         self.clone(),
                         peer.clone(),
                         kind,
@@ -273,8 +273,8 @@ impl LinkHub {
         tokio::select! {
             biased;
             () = link.wait_until_closing() => LinkEndReason::Closed,
-            end = self.read(link, body) => end,
-            end = self.write(link, stream) => end,
+            end = self.read_frames(link, body) => end,
+            end = self.write_frames(link, stream) => end,
         }
     }
 
@@ -317,7 +317,7 @@ impl LinkHub {
         }
     }
 
-    async fn read(&self, link: &Link, body: &mut RecvStream) -> LinkEndReason {
+    async fn read_frames(&self, link: &Link, body: &mut RecvStream) -> LinkEndReason {
         let mut frames = LinkFrameDecoder::default();
         loop {
             let mut chunk = match next_chunk(body).await {
@@ -349,13 +349,13 @@ impl LinkHub {
             .fetch_add(frame.len() as u64, Ordering::Relaxed);
         self.service
             .on_frame_received(link.kind(), link.peer(), link.id(), frame)
-            .map_err(|MalformedFrame(why)| LinkEndReason::Malformed(why))
+            .map_err(|MalformedFrame(reason)| LinkEndReason::Malformed(reason))
     }
 
     /// IMPORTANT: the order of the two checks matters, see [`Links::reset`].
     fn check_link_usable(&self, link: &Link) -> Result<(), LinkEndReason> {
         if self.service.was_suspended(link.kind()) {
-            return Err(LinkEndReason::Late);
+            return Err(LinkEndReason::Suspended);
         }
         if link.is_closing() {
             return Err(LinkEndReason::Closed);
@@ -363,7 +363,7 @@ impl LinkHub {
         Ok(())
     }
 
-    async fn write(&self, link: &Link, stream: &mut SendStream<Bytes>) -> LinkEndReason {
+    async fn write_frames(&self, link: &Link, stream: &mut SendStream<Bytes>) -> LinkEndReason {
         let queue = &link.0.queue;
         let mut frames = Vec::new();
         let mut out = BytesMut::with_capacity(COPY_THRESHOLD_BYTES);
@@ -393,11 +393,11 @@ impl LinkHub {
         match end {
             LinkEndReason::Closed => debug!(?link, "closed peer link"),
             LinkEndReason::Broken(error) => debug!(?link, "peer link failed: {error}"),
-            LinkEndReason::Late => {
-                self.counts.late.fetch_add(1, Ordering::Relaxed);
+            LinkEndReason::Suspended => {
+                self.counts.closed_after_suspension.fetch_add(1, Ordering::Relaxed);
                 debug!(?link, "closed peer link because this node was suspended too long");
             }
-            LinkEndReason::Malformed(why) => {
+            LinkEndReason::Malformed(reason) => {
                 self.counts.malformed.fetch_add(1, Ordering::Relaxed);
                 if let Some(silent) = self.malformed.record(link.peer(), clock::now()) {
                     let (peer, kind) = (link.peer().0, link.kind());
@@ -405,7 +405,7 @@ impl LinkHub {
                         peer,
                         ?kind,
                         silent,
-                        "closed peer stream because of invalid data: {why}"
+                        "closed peer stream because of invalid data: {reason}"
                     );
                 }
             }

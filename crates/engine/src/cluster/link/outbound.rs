@@ -86,7 +86,7 @@ async fn run_outbound_link(
             Ok(Err(error)) => return LinkEndReason::Broken(error.into()),
         };
         let end = hub.run_link(&link, &mut response.into_body(), &mut stream).await;
-        stream.send_reset(end.reason());
+        stream.send_reset(end.http2_reset_reason());
         end
     };
     let silence = async {
@@ -101,7 +101,7 @@ async fn run_outbound_link(
         result = &mut connection => {
             LinkEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
         }
-        () = silence => LinkEndReason::Broken(StreamError::Silent),
+        () = silence => LinkEndReason::Broken(StreamError::Unresponsive),
         _ = renewal.changed() => LinkEndReason::Closed,
     };
     hub.record_end(&link, &end);

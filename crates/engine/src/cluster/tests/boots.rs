@@ -11,7 +11,7 @@ fn process_identity(boot: u64, process: u64) -> Identity {
         boot: Boot(boot),
         process,
         address: "copy:9848".to_owned(),
-        ..identity(2)
+        ..test_identity(2)
     }
 }
 
@@ -27,9 +27,9 @@ async fn handshake_rejection(to: &TestNode, identity: &Identity) -> Option<Hands
     {
         Ok(_) => None,
         Err(DialError::Handshake {
-            source: HandshakeError::Refused(refused),
+            source: HandshakeError::Refused(rejected),
             ..
-        }) => Some(refused),
+        }) => Some(rejected),
         Err(error) => panic!("{error}"),
     }
 }
@@ -46,19 +46,19 @@ async fn cloned_node_is_rejected_while_original_responds() {
         process_identity(6, 0xb),
         process_identity(4, 0xb),
     ] {
-        let refused = handshake_rejection(&node, &copy).await;
+        let rejected = handshake_rejection(&node, &copy).await;
         assert!(
-            matches!(&refused, Some(HandshakeRejection::Twice { node: NodeId(2), boot: Boot(5), address, .. }) if address == "copy:9848"),
-            "{refused:?}"
+            matches!(&rejected, Some(HandshakeRejection::DuplicateProcess { node: NodeId(2), boot: Boot(5), address, .. }) if address == "copy:9848"),
+            "{rejected:?}"
         );
     }
-    let (caller, why) = node
+    let (caller, reason) = node
         .wait_for_event("a refusal", |event| match event {
-            PeerEvent::TurnedAway(caller, _, why) => Some((caller, why)),
+            PeerEvent::Rejected(caller, _, reason) => Some((caller, reason)),
             _ => None,
         })
         .await;
-    let reported = boot_conflict_warning(&caller, &why).expect("a warning");
+    let reported = boot_conflict_warning(&caller, &reason).expect("a warning");
     assert!(
         reported.contains("two processes are running as node 2"),
         "{reported}"
@@ -78,7 +78,7 @@ async fn restarted_node_is_accepted_and_stale_data_directory_is_rejected() {
         running.wait_for_tasks(TEST_TIMEOUT).await;
     }
     for (boot, number) in [(5, 0xa), (6, 0xc), (1, 0xc)] {
-        let expected = HandshakeRejection::OldCopy {
+        let expected = HandshakeRejection::StaleDataDirectory {
             node: NodeId(2),
             boot: Boot(boot),
             seen: Boot(6),
@@ -106,7 +106,7 @@ async fn node_with_stale_data_directory_is_notified_by_callers() {
         .transport
         .set_members(&membership(&[member.member(), old.member()]));
     let reported = |event| match event {
-        PeerEvent::IsOldCopy(by, seen) => Some((by, seen)),
+        PeerEvent::StaleDataDirectory(by, seen) => Some((by, seen)),
         _ => None,
     };
     assert_eq!(

@@ -26,14 +26,14 @@ async fn peer_paths_look_unknown_to_unauthenticated_caller() {
     let unknown = send_request(&mut send, "/no.such.Service/Method").await;
     assert_eq!(unknown.headers()["grpc-status"], "12");
     for path in [RAFT_PATH, CALL_PATH, "/rnacos.cluster.Peer/Other"] {
-        let answer = send_request(&mut send, path).await;
+        let response = send_request(&mut send, path).await;
         assert_eq!(
-            (answer.status(), answer.headers()),
+            (response.status(), response.headers()),
             (unknown.status(), unknown.headers()),
             "{path}"
         );
     }
-    assert_eq!(node.door.counts().messages.load(Ordering::Relaxed), 0);
+    assert_eq!(node.peer_server.counts().messages.load(Ordering::Relaxed), 0);
 }
 
 /// A recorded handshake cannot be replayed on another connection.
@@ -46,20 +46,20 @@ async fn replayed_handshake_is_rejected() {
         &node.token,
         challenge,
         CallerKind::Member,
-        &identity(2),
+        &test_identity(2),
         ExpectedPeer::default(),
     );
     to_door.send_data(hello.to_bytes(), true).unwrap();
     assert!(matches!(
         next_frame(&mut from_door, &mut BytesMut::new()).await,
-        Ok(Frame::Answer(..))
+        Ok(Frame::Response(..))
     ));
 
     let mut second = connect_unauthenticated(node.address, &node.shutdown).await;
     let (mut to_door, mut from_door, _) = begin_handshake(&mut second).await;
     to_door.send_data(hello.to_bytes(), true).unwrap();
-    let answer = next_frame(&mut from_door, &mut BytesMut::new()).await.unwrap();
-    assert_eq!(answer, Frame::Refused(HandshakeRejection::TokenWrong));
+    let response = next_frame(&mut from_door, &mut BytesMut::new()).await.unwrap();
+    assert_eq!(response, Frame::Rejected(HandshakeRejection::TokenWrong));
 }
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn failed_handshake_closes_connection() {
             .await
             .expect("the door hangs up");
     }
-    assert_eq!(node.door.counts().admitted.load(Ordering::Relaxed), 0);
+    assert_eq!(node.peer_server.counts().admitted.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test]
@@ -118,7 +118,7 @@ async fn malformed_data_closes_only_its_stream() {
     let (first, second) = start_node_pair().await;
     let mut good = BytesMut::new();
     encode(
-        &message_from_sender(&identity(7), raft::Body::TimeoutNow),
+        &message_from_sender(&test_identity(7), raft::Body::TimeoutNow),
         &mut good,
     )
     .unwrap();
@@ -131,7 +131,7 @@ async fn malformed_data_closes_only_its_stream() {
         let mut out = BytesMut::new();
         let later = Identity {
             boot: Boot(2),
-            ..identity(7)
+            ..test_identity(7)
         };
         encode(&message_from_sender(&later, raft::Body::TimeoutNow), &mut out).unwrap();
         out
@@ -143,8 +143,8 @@ async fn malformed_data_closes_only_its_stream() {
         &of_another_boot,
     ];
     for (count, bad) in bad.into_iter().enumerate() {
-        let mut send = connect_authenticated(&second, &identity(7), &first.shutdown).await;
-        let (response, mut stream) = send.send_request(post(RAFT_PATH), false).unwrap();
+        let mut send = connect_authenticated(&second, &test_identity(7), &first.shutdown).await;
+        let (response, mut stream) = send.send_request(post_request(RAFT_PATH), false).unwrap();
         stream
             .send_data(Bytes::from([&good[..], bad].concat()), false)
             .unwrap();
@@ -161,7 +161,7 @@ async fn malformed_data_closes_only_its_stream() {
         };
         assert_eq!(error.reason(), Some(h2::Reason::PROTOCOL_ERROR));
         assert_eq!(
-            second.door.counts().malformed.load(Ordering::Relaxed),
+            second.peer_server.counts().malformed.load(Ordering::Relaxed),
             count as u64 + 1
         );
     }
@@ -174,9 +174,9 @@ async fn malformed_data_closes_only_its_stream() {
 #[tokio::test]
 async fn unknown_message_kinds_are_ignored_and_counted() {
     let node = TestNode::start(1);
-    let sender = identity(7);
+    let sender = test_identity(7);
     let mut send = connect_authenticated(&node, &sender, &node.shutdown).await;
-    let (_response, mut stream) = send.send_request(post(RAFT_PATH), false).unwrap();
+    let (_response, mut stream) = send.send_request(post_request(RAFT_PATH), false).unwrap();
     let mut head = ::proto::cluster::Message {
         sender_id: 7,
         ..Default::default()
@@ -191,22 +191,22 @@ async fn unknown_message_kinds_are_ignored_and_counted() {
     encode(&known, &mut bytes).unwrap();
     stream.send_data(bytes.freeze(), false).unwrap();
     assert_eq!(node.receive(NodeId(7), 1).await, [known]);
-    assert_eq!(node.door.counts().unknown.load(Ordering::Relaxed), 1);
+    assert_eq!(node.peer_server.counts().unknown.load(Ordering::Relaxed), 1);
 }
 
 #[tokio::test]
 async fn joiner_and_operator_cannot_open_raft_stream() {
     let node = TestNode::start(1);
     for kind in [CallerKind::Joiner, CallerKind::Operator] {
-        let credentials = Credentials::new(node.token.clone(), kind, identity(7));
+        let credentials = Credentials::new(node.token.clone(), kind, test_identity(7));
         let address = node.address.to_string();
         let dialled = dial::dial(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
             .await
             .unwrap();
         let connection = dialled.connection;
         drop(node.shutdown.spawn(async move { drop(connection.await) }));
-        let answer = send_request(&mut { dialled.send }, RAFT_PATH).await;
-        assert_eq!(answer.headers()["grpc-status"], "12");
+        let response = send_request(&mut { dialled.send }, RAFT_PATH).await;
+        assert_eq!(response.headers()["grpc-status"], "12");
     }
 }
 
@@ -222,7 +222,7 @@ async fn rapid_reset_does_not_affect_other_callers() {
                 break;
             };
             send = ready;
-            let Ok((_response, mut stream)) = send.send_request(post("/a.Service/Method"), false) else {
+            let Ok((_response, mut stream)) = send.send_request(post_request("/a.Service/Method"), false) else {
                 break;
             };
             stream.send_reset(h2::Reason::CANCEL);
@@ -233,18 +233,18 @@ async fn rapid_reset_does_not_affect_other_callers() {
     assert_eq!(second.receive(first.id, 1).await.len(), 1);
 }
 
-fn post(path: &str) -> Request<()> {
+fn post_request(path: &str) -> Request<()> {
     Request::post(format!("http://peer{path}")).body(()).unwrap()
 }
 
 async fn send_request(send: &mut SendRequest<Bytes>, path: &str) -> Response<RecvStream> {
     let mut ready = send.clone().ready().await.unwrap();
-    let (response, _stream) = ready.send_request(post(path), true).unwrap();
+    let (response, _stream) = ready.send_request(post_request(path), true).unwrap();
     response.await.unwrap()
 }
 
 async fn begin_handshake(send: &mut SendRequest<Bytes>) -> (SendStream<Bytes>, RecvStream, [u8; 32]) {
-    let (response, stream) = send.send_request(post(HANDSHAKE_PATH), false).unwrap();
+    let (response, stream) = send.send_request(post_request(HANDSHAKE_PATH), false).unwrap();
     let mut body = response.await.unwrap().into_body();
     let Frame::Challenge(challenge) = next_frame(&mut body, &mut BytesMut::new()).await.unwrap() else {
         panic!("no challenge")

@@ -66,7 +66,7 @@ async fn each_member_pair_has_one_link_per_kind() {
 #[tokio::test]
 async fn frames_of_any_size_arrive_in_order_in_both_directions() {
     let pair = linked_pair().await;
-    let (here, there) = (&pair.here[&Distro], &pair.there[&Distro]);
+    let (here, there) = (&pair.first_links[&Distro], &pair.second_links[&Distro]);
     let sizes = (0..2_000).map(|number| match number % 100 {
         7 => 0,
         50 => 20_000,
@@ -91,8 +91,8 @@ async fn frames_of_any_size_arrive_in_order_in_both_directions() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn full_link_returns_error_without_blocking_other_links() {
     let pair = linked_pair().await;
-    let here = &pair.here[&Forward];
-    pair.second.notes.block_frames(Some(Forward));
+    let here = &pair.first_links[&Forward];
+    pair.second.recorder.block_frames(Some(Forward));
     let mut taken = 0;
     // The flow-control window and the socket buffers fill up before the queue does.
     while here.send(numbered_frame(taken)) == Ok(()) {
@@ -101,12 +101,12 @@ async fn full_link_returns_error_without_blocking_other_links() {
         assert!(taken < 10_000, "nothing is bounded");
     }
     assert!(here.queued_bytes() <= 8 << 20, "{} bytes", here.queued_bytes());
-    pair.here[&Distro].send("past it".into()).unwrap();
+    pair.first_links[&Distro].send("past it".into()).unwrap();
     assert_eq!(
-        pair.second.receive_frames(&pair.there[&Distro], 1).await,
+        pair.second.receive_frames(&pair.second_links[&Distro], 1).await,
         ["past it"]
     );
-    pair.second.notes.block_frames(None);
+    pair.second.recorder.block_frames(None);
     // Earlier `wait_for_event` calls have already consumed some of the events.
     let last = pair
         .second
@@ -125,10 +125,10 @@ async fn full_link_returns_error_without_blocking_other_links() {
 async fn closed_link_is_reestablished() {
     let mut pair = linked_pair().await;
     for kind in LinkKind::ALL {
-        pair.here[&kind].close();
-        assert_eq!(pair.here[&kind].send(Bytes::new()), Err(FrameRejected));
+        pair.first_links[&kind].close();
+        assert_eq!(pair.first_links[&kind].send(Bytes::new()), Err(FrameRejected));
         pair.wait_for_reconnect(kind).await;
-        pair.there[&kind].close();
+        pair.second_links[&kind].close();
         pair.wait_for_reconnect(kind).await;
     }
 }
@@ -138,7 +138,7 @@ async fn closed_link_is_reestablished() {
 async fn malformed_frame_closes_only_its_link() {
     let mut pair = linked_pair().await;
     for round in 1..=2 {
-        let (here, there) = (&pair.here[&Forward], &pair.there[&Forward]);
+        let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
         for frame in ["good", "nonsense", "never told"] {
             here.send(frame.into()).unwrap();
         }
@@ -146,25 +146,25 @@ async fn malformed_frame_closes_only_its_link() {
         pair.wait_for_reconnect(Forward).await;
         let counted = pair.second.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
-        pair.there[&Forward].send("nonsense".into()).unwrap();
+        pair.second_links[&Forward].send("nonsense".into()).unwrap();
         pair.wait_for_reconnect(Forward).await;
         let counted = pair.first.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
     }
-    assert_eq!(pair.first.links().link_statuses()[0].id, pair.here[&Distro].id());
+    assert_eq!(pair.first.links().link_statuses()[0].id, pair.first_links[&Distro].id());
 }
 
 #[tokio::test]
 async fn oversized_frame_closes_link() {
-    let node = node_with_unreachable_member(&identity(1)).await;
-    let (response, mut stream) = request_link(&node, &identity(1), DISTRO_PATH).await;
+    let node = node_with_unreachable_member(&test_identity(1)).await;
+    let (response, mut stream) = request_link(&node, &test_identity(1), DISTRO_PATH).await;
     assert_eq!(response.status(), StatusCode::OK);
-    let link = node.opened(Distro, NodeId(1)).await;
+    let link = node.wait_until_opened(Distro, NodeId(1)).await;
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02ok\x04\0\0\x01"), false)
         .unwrap();
     assert_eq!(node.receive_frames(&link, 1).await, ["ok"]);
-    node.closed(&link).await;
+    node.wait_until_closed(&link).await;
     let error = response
         .into_body()
         .data()
@@ -178,15 +178,15 @@ async fn oversized_frame_closes_link() {
 /// After a restart, a process opens a link while the previous one still exists on the other side.
 #[tokio::test]
 async fn newer_link_replaces_older_link() {
-    let node = node_with_unreachable_member(&identity(1)).await;
-    let (older, _stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
-    let older_link = node.opened(Forward, NodeId(1)).await;
-    let (_newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
+    let node = node_with_unreachable_member(&test_identity(1)).await;
+    let (older, _stream) = request_link(&node, &test_identity(1), FORWARD_PATH).await;
+    let older_link = node.wait_until_opened(Forward, NodeId(1)).await;
+    let (_newer, mut stream) = request_link(&node, &test_identity(1), FORWARD_PATH).await;
     match node.next_event("the end of the older one").await {
         LinkEvent::Closed(Forward, NodeId(1), id) => assert_eq!(id, older_link.id()),
         other => panic!("{other:?}"),
     }
-    let newer_link = node.opened(Forward, NodeId(1)).await;
+    let newer_link = node.wait_until_opened(Forward, NodeId(1)).await;
     assert!(newer_link.id() > older_link.id());
     assert!(older.into_body().data().await.expect("a reset").is_err());
     stream
@@ -199,17 +199,17 @@ async fn newer_link_replaces_older_link() {
 /// Only the member with the lower ID may open a link.
 #[tokio::test]
 async fn only_member_with_lower_id_may_open_link() {
-    let node = node_with_unreachable_member(&identity(1)).await;
+    let node = node_with_unreachable_member(&test_identity(1)).await;
     let earlier = Identity {
         incarnation: Incarnation(1),
-        ..identity(1)
+        ..test_identity(1)
     };
-    for stranger in [identity(7), identity(3), earlier] {
+    for stranger in [test_identity(7), test_identity(3), earlier] {
         let (response, _stream) = request_link(&node, &stranger, DISTRO_PATH).await;
         assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE, "{stranger:?}");
     }
     for kind in [CallerKind::Joiner, CallerKind::Operator] {
-        let credentials = Credentials::new(node.node.token.clone(), kind, identity(1));
+        let credentials = Credentials::new(node.node.token.clone(), kind, test_identity(1));
         let (response, _stream) = request_link_with_credentials(&node, &credentials, DISTRO_PATH).await;
         assert_eq!(response.headers()["grpc-status"], "12");
     }
@@ -222,10 +222,10 @@ async fn reset_discards_buffered_frames() {
     let mut pair = linked_pair().await;
     for resetting in [1, 2] {
         let (of, sender, receiver, link) = match resetting {
-            1 => (&pair.first, &pair.there, &pair.first, &pair.here),
-            _ => (&pair.second, &pair.here, &pair.second, &pair.there),
+            1 => (&pair.first, &pair.second_links, &pair.first, &pair.first_links),
+            _ => (&pair.second, &pair.first_links, &pair.second, &pair.second_links),
         };
-        receiver.notes.block_frames(Some(Forward));
+        receiver.recorder.block_frames(Some(Forward));
         sender[&Forward].send("handed on".into()).unwrap();
         for _ in 0..100 {
             sender[&Forward].send("waits".into()).unwrap();
@@ -234,19 +234,19 @@ async fn reset_discards_buffered_frames() {
         // The first frame is being handled by the service, and the others are waiting.
         of.links().reset(Forward);
         assert_eq!(link[&Forward].send(Bytes::new()), Err(FrameRejected));
-        receiver.notes.block_frames(None);
+        receiver.recorder.block_frames(None);
         match receiver.next_event("the end").await {
             LinkEvent::Closed(Forward, _, id) => assert_eq!(id, link[&Forward].id()),
             other => panic!("{other:?}"),
         }
         // The other side may have noticed first that the link has closed.
         match resetting {
-            1 => pair.second.closed(&pair.there[&Forward]).await,
-            _ => pair.first.closed(&pair.here[&Forward]).await,
+            1 => pair.second.wait_until_closed(&pair.second_links[&Forward]).await,
+            _ => pair.first.wait_until_closed(&pair.first_links[&Forward]).await,
         }
         pair.wait_for_new_link(Forward).await;
         let ids = pair.first.links().link_statuses();
-        assert_eq!(ids[0].id, pair.here[&Distro].id(), "the other kind stays");
+        assert_eq!(ids[0].id, pair.first_links[&Distro].id(), "the other kind stays");
     }
 }
 
@@ -256,54 +256,54 @@ async fn suspended_node_delivers_no_frames() {
     let mut pair = linked_pair().await;
     for late in [1, 2] {
         let (notes, sender) = match late {
-            1 => (&pair.first.notes, &pair.there),
-            _ => (&pair.second.notes, &pair.here),
+            1 => (&pair.first.recorder, &pair.second_links),
+            _ => (&pair.second.recorder, &pair.first_links),
         };
-        notes.late.store(true, Ordering::SeqCst);
+        notes.is_suspended.store(true, Ordering::SeqCst);
         sender[&Forward].send("too late".into()).unwrap();
         match late {
-            1 => pair.first.expect_close_without_frames(&pair.here[&Forward]).await,
+            1 => pair.first.expect_close_without_frames(&pair.first_links[&Forward]).await,
             _ => {
                 pair.second
-                    .expect_close_without_frames(&pair.there[&Forward])
+                    .expect_close_without_frames(&pair.second_links[&Forward])
                     .await
             }
         }
-        notes.late.store(false, Ordering::SeqCst);
+        notes.is_suspended.store(false, Ordering::SeqCst);
         match late {
-            1 => pair.second.closed(&pair.there[&Forward]).await,
-            _ => pair.first.closed(&pair.here[&Forward]).await,
+            1 => pair.second.wait_until_closed(&pair.second_links[&Forward]).await,
+            _ => pair.first.wait_until_closed(&pair.first_links[&Forward]).await,
         }
         pair.wait_for_new_link(Forward).await;
     }
     // The node does not send its queued frames either.
-    pair.first.notes.late.store(true, Ordering::SeqCst);
-    pair.here[&Forward].send("too late".into()).unwrap();
+    pair.first.recorder.is_suspended.store(true, Ordering::SeqCst);
+    pair.first_links[&Forward].send("too late".into()).unwrap();
     pair.second
-        .expect_close_without_frames(&pair.there[&Forward])
+        .expect_close_without_frames(&pair.second_links[&Forward])
         .await;
-    assert!(pair.first.links().counts().late.load(Ordering::Relaxed) >= 2);
+    assert!(pair.first.links().counts().closed_after_suspension.load(Ordering::Relaxed) >= 2);
 }
 
 /// A link that was being established during a reset is not completed, since its peer may have sent frames on it before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn link_opened_before_reset_is_not_established() {
-    let node = node_with_unreachable_member(&identity(1)).await;
-    let (_older, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
-    let older = node.opened(Forward, NodeId(1)).await;
-    node.notes.block_frames(Some(Forward));
+    let node = node_with_unreachable_member(&test_identity(1)).await;
+    let (_older, mut stream) = request_link(&node, &test_identity(1), FORWARD_PATH).await;
+    let older = node.wait_until_opened(Forward, NodeId(1)).await;
+    node.recorder.block_frames(Some(Forward));
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
     assert_eq!(node.receive_frames(&older, 1).await, ["ok"]);
     // The service is blocked while the older link closes, so the newer link has to wait.
-    let (newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
+    let (newer, mut stream) = request_link(&node, &test_identity(1), FORWARD_PATH).await;
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02no"), false)
         .unwrap();
     node.links().reset(Forward);
-    node.notes.block_frames(None);
-    node.closed(&older).await;
+    node.recorder.block_frames(None);
+    node.wait_until_closed(&older).await;
     let end = newer
         .into_body()
         .data()
@@ -311,7 +311,7 @@ async fn link_opened_before_reset_is_not_established() {
         .expect("a reset")
         .expect_err("a reset");
     assert_eq!(end.reason(), Some(Reason::CANCEL));
-    let (_newest, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
+    let (_newest, mut stream) = request_link(&node, &test_identity(1), FORWARD_PATH).await;
     match node.next_event("the newest").await {
         LinkEvent::Opened(Forward, _, newest) => {
             stream
@@ -338,19 +338,19 @@ async fn both_sides_detect_cut_and_unresponsive_connections() {
     });
     let [first, second] = nodes;
     let mut pair = connect_pair(first, second).await;
-    for state in [ProxyState::Cut, ProxyState::Silent] {
+    for state in [ProxyState::Cut, ProxyState::Blackhole] {
         ways.iter().for_each(|way| way.set_state(state));
-        pair.first.wait_until_all_closed(&pair.here).await;
-        pair.second.wait_until_all_closed(&pair.there).await;
+        pair.first.wait_until_all_closed(&pair.first_links).await;
+        pair.second.wait_until_all_closed(&pair.second_links).await;
         assert!(
             pair.first.links().link_statuses().is_empty() && pair.second.links().link_statuses().is_empty()
         );
-        ways.iter().for_each(|way| way.set_state(ProxyState::Free));
-        pair.here = pair.first.wait_for_both_links(pair.second.node.id).await;
-        pair.there = pair.second.wait_for_both_links(pair.first.node.id).await;
-        pair.here[&Distro].send("again".into()).unwrap();
+        ways.iter().for_each(|way| way.set_state(ProxyState::Forwarding));
+        pair.first_links = pair.first.wait_for_both_links(pair.second.node.id).await;
+        pair.second_links = pair.second.wait_for_both_links(pair.first.node.id).await;
+        pair.first_links[&Distro].send("again".into()).unwrap();
         assert_eq!(
-            pair.second.receive_frames(&pair.there[&Distro], 1).await,
+            pair.second.receive_frames(&pair.second_links[&Distro], 1).await,
             ["again"]
         );
     }
@@ -362,37 +362,37 @@ async fn links_track_membership_and_address_changes() {
     let LinkedPair {
         first,
         second,
-        here,
-        there,
+        first_links,
+        second_links,
     } = linked_pair().await;
     let (first_member, second_member) = (first.node.member(), second.node.member());
     second.set_members(&membership(std::slice::from_ref(&second_member)));
-    second.closed(&there[&Distro]).await;
-    first.closed(&here[&Distro]).await;
+    second.wait_until_closed(&second_links[&Distro]).await;
+    first.wait_until_closed(&first_links[&Distro]).await;
     second.set_members(&membership(&[first_member.clone(), second_member.clone()]));
-    let here = first.opened(Distro, second.node.id).await;
+    let first_links = first.wait_until_opened(Distro, second.node.id).await;
     // The node returns at another address. The first node still lists the old address and learns the new one when the
     // node connects to it.
     second.node.stop().await;
-    first.closed(&here).await;
+    first.wait_until_closed(&first_links).await;
     let moved = LinkedNode::start(2);
     assert_ne!(moved.node.address, second_member.address.parse().unwrap());
     moved.set_members(&membership(&[first_member.clone(), moved.node.member()]));
-    let there = moved.opened(Distro, first.node.id).await;
-    let here = first.opened(Distro, moved.node.id).await;
-    here.send("there you are".into()).unwrap();
-    assert_eq!(moved.receive_frames(&there, 1).await, ["there you are"]);
+    let second_links = moved.wait_until_opened(Distro, first.node.id).await;
+    let first_links = first.wait_until_opened(Distro, moved.node.id).await;
+    first_links.send("there you are".into()).unwrap();
+    assert_eq!(moved.receive_frames(&second_links, 1).await, ["there you are"]);
     // No node connects to a member that has left the cluster.
     first.set_members(&membership(&[first_member]));
-    first.closed(&here).await;
-    moved.closed(&there).await;
+    first.wait_until_closed(&first_links).await;
+    moved.wait_until_closed(&second_links).await;
     assert!(first.links().link_statuses().is_empty());
 }
 
 #[tokio::test]
 async fn shutdown_closes_links_and_notifies_service() {
     let LinkedPair { first, second, .. } = linked_pair().await;
-    let notes = [first.notes.clone(), second.notes.clone()];
+    let notes = [first.recorder.clone(), second.recorder.clone()];
     first.node.stop().await;
     second.node.stop().await;
     for notes in notes {
@@ -406,7 +406,7 @@ async fn throughput_of_links() {
     const FRAMES: usize = 200_000;
     const WINDOW: usize = 10_000;
     let pair = linked_pair().await;
-    let (here, there) = (&pair.here[&Forward], &pair.there[&Forward]);
+    let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
     let frame = Bytes::from_static(&[7; 200]);
     let started = crate::clock::now();
     let (mut sent, mut received) = (0, 0);

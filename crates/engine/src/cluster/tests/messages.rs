@@ -35,7 +35,7 @@ async fn entries_keep_leader_bytes_and_checksums() {
             term: Term(2),
             index: Index(11 + offset as u64),
         };
-        let entry = Entry::seal(id, EntryKind::Command, Bytes::from(vec![7; *size]), link);
+        let entry = Entry::with_checksum(id, EntryKind::Command, Bytes::from(vec![7; *size]), link);
         link = entry.checksum;
         entry
     });
@@ -88,7 +88,7 @@ async fn snapshot_reaches_member_after_outage() {
     let away = Member {
         address: listen.to_string(),
         id: NodeId(2),
-        incarnation: identity(2).incarnation,
+        incarnation: test_identity(2).incarnation,
     };
     first.transport.set_members(&membership(&[first.member(), away]));
     let is_dropped = || {
@@ -136,7 +136,7 @@ async fn stalled_snapshot_does_not_block_heartbeats() {
     let gate = open.clone();
     let first = TestNode::start(1);
     let second = TestNode::start_with_config(TestNodeConfig {
-        gate: Some(Box::new(move |messages: &[Message]| {
+        hook: Some(Box::new(move |messages: &[Message]| {
             if messages
                 .iter()
                 .any(|message| matches!(message.body, Body::Snapshot(_)))
@@ -220,7 +220,7 @@ async fn restarted_peer_is_reconnected() {
     let again = TestNode::start_with_config(setup);
     first
         .wait_for_event("the second boot", |event| match event {
-            PeerEvent::Met(peer) if peer.identity.boot == raft::Boot(2) => Some(()),
+            PeerEvent::Connected(peer) if peer.identity.boot == raft::Boot(2) => Some(()),
             _ => None,
         })
         .await;
@@ -257,12 +257,12 @@ async fn caller_outside_known_membership_gets_responses() {
     learner.receive(leader.id, 1).await;
     learner.transport.send(leader.id, learner.heartbeat(2));
     assert_eq!(leader.receive(learner.id, 1).await, [learner.heartbeat(2)]);
-    assert!(learner.transport.peers()[0].guest);
+    assert!(learner.transport.peers()[0].is_non_member);
     learner
         .transport
         .set_members(&membership(&[leader.member(), learner.member()]));
     let peers = learner.transport.peers();
-    assert_eq!((peers.len(), peers[0].guest), (1, false));
+    assert_eq!((peers.len(), peers[0].is_non_member), (1, false));
 }
 
 /// After a node was removed and added again, a member that lags behind still lists the earlier incarnation.
@@ -278,7 +278,7 @@ async fn lagging_member_responds_to_newer_incarnation() {
         .set_members(&membership(&[earlier, lagging.member()]));
     lagging
         .wait_for_event("the refusal", |event| match event {
-            PeerEvent::RefusedBy(peer, HandshakeRejection::OtherIncarnation { expected, found, .. }) => {
+            PeerEvent::RejectedBy(peer, HandshakeRejection::OtherIncarnation { expected, found, .. }) => {
                 assert_eq!(
                     (peer, expected, found),
                     (leader.id, Incarnation(1), leader.identity.incarnation)
@@ -308,7 +308,7 @@ async fn leaving_member_receives_queued_messages() {
     assert_eq!(second.receive(first.id, 1_000).await.len(), 1_000);
     assert!(first.transport.peers().is_empty());
     first.transport.send(raft::NodeId(9), first.heartbeat(0));
-    assert_eq!(first.transport.unknown_receiver_drops(), 1);
+    assert_eq!(first.transport.unroutable_message_count(), 1);
 }
 
 #[tokio::test]
@@ -317,7 +317,7 @@ async fn calls_are_authorized_by_caller_kind() {
     let within = TEST_TIMEOUT;
     let joiner = Identity {
         cluster_id: None,
-        ..identity(3)
+        ..test_identity(3)
     };
     let join = Call::Join(Member {
         id: raft::NodeId(3),
@@ -329,7 +329,7 @@ async fn calls_are_authorized_by_caller_kind() {
         (CallerKind::Joiner, joiner, Call::Transfer(None), false),
         (CallerKind::Operator, Identity::operator(), Call::Status, true),
         (CallerKind::Operator, Identity::operator(), join, false),
-        (CallerKind::Member, identity(2), Call::Transfer(None), true),
+        (CallerKind::Member, test_identity(2), Call::Transfer(None), true),
     ];
     for (kind, identity, call, allowed) in cases {
         let credentials = Credentials::new(node.token.clone(), kind, identity);
@@ -341,8 +341,8 @@ async fn calls_are_authorized_by_caller_kind() {
         for _ in 0..2 {
             match client.call(&call, within).await.unwrap() {
                 CallReply::Done(done) => assert!(allowed && done.cluster_id == Some(CLUSTER)),
-                CallReply::Refused(refused) => {
-                    assert!(!allowed && refused.why == CallRejectionReason::NotAllowed)
+                CallReply::Refused(rejected) => {
+                    assert!(!allowed && rejected.reason == CallRejectionReason::NotAllowed)
                 }
                 other => panic!("{other:?}"),
             }

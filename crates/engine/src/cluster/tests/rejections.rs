@@ -15,17 +15,17 @@ async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
     first
         .transport
         .set_members(&membership(&[first.member(), second.member()]));
-    let why = first
+    let reason = first
         .wait_for_event("a refusal", |event| match event {
-            PeerEvent::RefusedBy(_, why) => Some(why),
-            PeerEvent::Met(_) => panic!("let in"),
+            PeerEvent::RejectedBy(_, reason) => Some(reason),
+            PeerEvent::Connected(_) => panic!("let in"),
             _ => None,
         })
         .await;
-    assert_eq!(why, HandshakeRejection::TokenWrong);
+    assert_eq!(reason, HandshakeRejection::TokenWrong);
     assert_eq!(
         second
-            .door
+            .peer_server
             .counts()
             .admitted
             .load(std::sync::atomic::Ordering::Relaxed),
@@ -106,9 +106,9 @@ async fn different_node_at_member_address_gets_no_messages() {
     first
         .transport
         .set_members(&membership(&[first.member(), wrong_id]));
-    let why = wait_for_rejection_from_peer(&first, NodeId(3)).await;
+    let reason = wait_for_rejection_from_peer(&first, NodeId(3)).await;
     assert_eq!(
-        why,
+        reason,
         HandshakeRejection::OtherNode {
             expected: NodeId(3),
             found: NodeId(2)
@@ -121,10 +121,10 @@ async fn different_node_at_member_address_gets_no_messages() {
     first
         .transport
         .set_members(&membership(&[first.member(), wrong_life]));
-    let why = wait_for_rejection_from_peer(&first, NodeId(2)).await;
+    let reason = wait_for_rejection_from_peer(&first, NodeId(2)).await;
     let expected = Incarnation(5);
     assert_eq!(
-        why,
+        reason,
         HandshakeRejection::OtherIncarnation {
             node: NodeId(2),
             expected,
@@ -144,7 +144,7 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
     member
         .transport
         .set_members(&membership(&[member.member(), founder.member()]));
-    let (caller, target, why) = wait_for_rejected_caller(&founder).await;
+    let (caller, target, reason) = wait_for_rejected_caller(&founder).await;
     assert_eq!(
         (caller.kind, caller.identity.cluster_id),
         (CallerKind::Member, Some(CLUSTER))
@@ -154,7 +154,7 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
         (Some(NodeId(2)), Some(CLUSTER))
     );
     assert!(matches!(
-        why,
+        reason,
         HandshakeRejection::NotFormed { node: NodeId(2), .. }
     ));
     assert!(matches!(
@@ -172,12 +172,12 @@ async fn member_learns_of_other_cluster_that_lists_it() {
     member
         .transport
         .set_members(&membership(&[member.member(), other.member()]));
-    let (caller, target, why) = wait_for_rejected_caller(&other).await;
+    let (caller, target, reason) = wait_for_rejected_caller(&other).await;
     assert_eq!(
         (caller.identity.cluster_id, target.node_id),
         (Some(CLUSTER), Some(NodeId(2)))
     );
-    assert!(matches!(why, HandshakeRejection::OtherCluster { .. }));
+    assert!(matches!(reason, HandshakeRejection::OtherCluster { .. }));
     let expected = HandshakeRejection::OtherCluster {
         ours: Some(CLUSTER),
         theirs: Some(ClusterId(0xbad)),
@@ -194,7 +194,7 @@ async fn non_peer_port_is_reported() {
     let address = listener.local_address().to_string();
     listener.serve_until_shutdown(
         None,
-        std::sync::Arc::new(crate::listener::Unimplemented),
+        std::sync::Arc::new(crate::listener::UnimplementedHandler),
         &shutdown,
     );
     let credentials = operator_credentials(ClusterToken::new("secret"));
@@ -245,16 +245,16 @@ async fn connect_as_operator(to: &TestNode, token: ClusterToken) -> Result<PeerC
 fn rejection_from_error(error: &DialError) -> Option<&HandshakeRejection> {
     match error {
         DialError::Handshake {
-            source: HandshakeError::Refused(refused),
+            source: HandshakeError::Refused(rejected),
             ..
-        } => Some(refused),
+        } => Some(rejected),
         _ => None,
     }
 }
 
 async fn wait_for_rejection_from_peer(node: &TestNode, by: NodeId) -> HandshakeRejection {
     node.wait_for_event("a refusal", |event| match event {
-        PeerEvent::RefusedBy(peer, why) if peer == by => Some(why),
+        PeerEvent::RejectedBy(peer, reason) if peer == by => Some(reason),
         _ => None,
     })
     .await
@@ -262,7 +262,7 @@ async fn wait_for_rejection_from_peer(node: &TestNode, by: NodeId) -> HandshakeR
 
 async fn wait_for_rejected_caller(node: &TestNode) -> (PeerIdentity, ExpectedPeer, HandshakeRejection) {
     node.wait_for_event("someone to be turned away", |event| match event {
-        PeerEvent::TurnedAway(caller, target, why) => Some((caller, target, why)),
+        PeerEvent::Rejected(caller, target, reason) => Some((caller, target, reason)),
         _ => None,
     })
     .await

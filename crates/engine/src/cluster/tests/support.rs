@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::cluster::dial::{PeerConnection, dial};
 use crate::cluster::*;
-use crate::listener::{Limits, Listener, Unimplemented};
+use crate::listener::{Limits, Listener, UnimplementedHandler};
 use crate::shutdown::Shutdown;
 
 /// Timeout for waits that normally take milliseconds, so it is only reached when a test fails.
@@ -29,21 +29,21 @@ pub(super) const CLUSTER: ClusterId = ClusterId(0xc1);
 pub(super) enum PeerEvent {
     Messages(NodeId, Vec<Message>),
     Unreachable(NodeId),
-    Met(PeerIdentity),
-    TurnedAway(PeerIdentity, ExpectedPeer, HandshakeRejection),
-    RefusedBy(NodeId, HandshakeRejection),
-    IsOldCopy(NodeId, Boot),
+    Connected(PeerIdentity),
+    Rejected(PeerIdentity, ExpectedPeer, HandshakeRejection),
+    RejectedBy(NodeId, HandshakeRejection),
+    StaleDataDirectory(NodeId, Boot),
 }
 
 type MessageHook = Box<dyn Fn(&[Message]) + Send + Sync>;
 
-struct Recorder {
+struct RecordingPeerService {
     events: mpsc::Sender<PeerEvent>,
     /// Called with messages before they are recorded; may block.
-    gate: Option<MessageHook>,
+    hook: Option<MessageHook>,
 }
 
-impl Recorder {
+impl RecordingPeerService {
     fn record(&self, event: PeerEvent) {
         self.events
             .try_send(event)
@@ -51,9 +51,9 @@ impl Recorder {
     }
 }
 
-impl PeerService for Recorder {
+impl PeerService for RecordingPeerService {
     fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>) {
-        if let Some(gate) = &self.gate {
+        if let Some(gate) = &self.hook {
             gate(&messages);
         }
         self.record(PeerEvent::Messages(from.identity.node_id, messages));
@@ -73,19 +73,19 @@ impl PeerService for Recorder {
     }
 
     fn on_peer_authenticated(&self, peer: &PeerIdentity) {
-        self.record(PeerEvent::Met(peer.clone()));
+        self.record(PeerEvent::Connected(peer.clone()));
     }
 
-    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, why: &HandshakeRejection) {
-        self.record(PeerEvent::TurnedAway(caller.clone(), *target, why.clone()));
+    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, reason: &HandshakeRejection) {
+        self.record(PeerEvent::Rejected(caller.clone(), *target, reason.clone()));
     }
 
     fn on_stale_data_directory(&self, told_by: NodeId, seen: Boot) {
-        self.record(PeerEvent::IsOldCopy(told_by, seen));
+        self.record(PeerEvent::StaleDataDirectory(told_by, seen));
     }
 
-    fn on_rejected_by_peer(&self, peer: NodeId, why: &HandshakeRejection) {
-        self.record(PeerEvent::RefusedBy(peer, why.clone()));
+    fn on_rejected_by_peer(&self, peer: NodeId, reason: &HandshakeRejection) {
+        self.record(PeerEvent::RejectedBy(peer, reason.clone()));
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) struct TestNodeConfig {
     pub(super) identity: Identity,
     pub(super) is_local: LocalAddressCheck,
     pub(super) listen: SocketAddr,
-    pub(super) gate: Option<MessageHook>,
+    pub(super) hook: Option<MessageHook>,
     /// The advertised address, if it differs from the listen address.
     pub(super) advertised: Option<String>,
     pub(super) links: Option<Arc<dyn LinkService>>,
@@ -105,10 +105,10 @@ impl TestNodeConfig {
     pub(super) fn new(id: u64) -> TestNodeConfig {
         TestNodeConfig {
             token: ClusterToken::new("secret"),
-            identity: identity(id),
+            identity: test_identity(id),
             is_local: is_loopback,
             listen: SocketAddr::from(([127, 0, 0, 1], 0)),
-            gate: None,
+            hook: None,
             advertised: None,
             links: None,
         }
@@ -121,7 +121,7 @@ pub(super) struct TestNode {
     pub(super) token: ClusterToken,
     pub(super) address: SocketAddr,
     pub(super) transport: Transport,
-    pub(super) door: Arc<PeerServer>,
+    pub(super) peer_server: Arc<PeerServer>,
     pub(super) links: Option<Links>,
     pub(super) shutdown: Shutdown,
     events: Mutex<mpsc::Receiver<PeerEvent>>,
@@ -138,7 +138,7 @@ impl TestNode {
             mut identity,
             is_local,
             listen,
-            gate,
+            hook,
             advertised,
             links,
         } = setup;
@@ -147,7 +147,7 @@ impl TestNode {
         let address = listener.local_address();
         identity.address = advertised.unwrap_or_else(|| address.to_string());
         let (events, received) = mpsc::channel(1 << 20);
-        let service = Arc::new(Recorder { events, gate });
+        let service = Arc::new(RecordingPeerService { events, hook });
         let starts = KnownBoots::new(Vec::new());
         let credentials = Credentials::new(token.clone(), CallerKind::Member, identity.clone())
             .with_local_address_check(is_local)
@@ -155,7 +155,7 @@ impl TestNode {
         let transport = Transport::new(credentials, service.clone(), shutdown.clone());
         let links = links.map(|service| Links::new(&transport, service, shutdown.clone()));
         let local = LocalIdentity::new(identity.clone());
-        let mut door = PeerServer::new(
+        let mut peer_server = PeerServer::new(
             local,
             token.clone(),
             service,
@@ -165,10 +165,10 @@ impl TestNode {
         .with_local_address_check(is_local)
         .with_known_boots(starts);
         if let Some(links) = &links {
-            door = door.with_links(links.clone());
+            peer_server = peer_server.with_links(links.clone());
         }
-        let door = Arc::new(door);
-        listener.serve_until_shutdown(Some(door.clone()), Arc::new(Unimplemented), &shutdown);
+        let peer_server = Arc::new(peer_server);
+        listener.serve_until_shutdown(Some(peer_server.clone()), Arc::new(UnimplementedHandler), &shutdown);
         let id = identity.node_id;
         TestNode {
             id,
@@ -176,7 +176,7 @@ impl TestNode {
             token,
             address,
             transport,
-            door,
+            peer_server,
             links,
             shutdown,
             events: Mutex::new(received),
@@ -206,8 +206,8 @@ impl TestNode {
         self.message(Body::Heartbeat(Heartbeat {
             commit: Index(0),
             round,
-            held: None,
-            everywhere: Index(0),
+            last_acknowledged: None,
+            min_match_index: Index(0),
         }))
     }
 
@@ -237,7 +237,7 @@ impl TestNode {
     /// Waits until the transport is connected to this peer.
     pub(super) async fn wait_connected(&self, to: &TestNode) {
         self.wait_for_event("a connection", |event| match event {
-            PeerEvent::Met(peer) if peer.remote == to.address => Some(()),
+            PeerEvent::Connected(peer) if peer.remote == to.address => Some(()),
             _ => None,
         })
         .await;
@@ -268,7 +268,7 @@ impl TestNode {
     }
 }
 
-pub(super) fn identity(id: u64) -> Identity {
+pub(super) fn test_identity(id: u64) -> Identity {
     Identity {
         cluster_id: Some(CLUSTER),
         node_id: NodeId(id),

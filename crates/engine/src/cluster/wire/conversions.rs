@@ -23,7 +23,7 @@ pub(in crate::cluster) fn entry_id_from_proto(id: Option<pb::EntryId>) -> EntryI
     }
 }
 
-pub(in crate::cluster) fn space_to_number(space: DiskSpaceLevel) -> u32 {
+pub(in crate::cluster) fn disk_space_level_to_proto(space: DiskSpaceLevel) -> u32 {
     match space {
         DiskSpaceLevel::Ample => 0,
         DiskSpaceLevel::Low => 1,
@@ -31,7 +31,7 @@ pub(in crate::cluster) fn space_to_number(space: DiskSpaceLevel) -> u32 {
     }
 }
 
-pub(in crate::cluster) fn space_from_number(number: u32) -> Option<DiskSpaceLevel> {
+pub(in crate::cluster) fn disk_space_level_from_proto(number: u32) -> Option<DiskSpaceLevel> {
     match number {
         0 => Some(DiskSpaceLevel::Ample),
         1 => Some(DiskSpaceLevel::Low),
@@ -110,8 +110,8 @@ pub(in crate::cluster) fn change_from_proto(change: pb::Change) -> Option<Change
 }
 
 /// Maps raft rejections to their wire codes. A code must never be reused.
-pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
-    let (kind, node) = match refusal {
+pub(in crate::cluster) fn refusal_to_proto(rejection: Refusal) -> pb::Refusal {
+    let (kind, node) = match rejection {
         Refusal::NoLeader => (1, NodeId(0)),
         Refusal::NotLeader(node) => (2, node),
         Refusal::Overloaded => (3, NodeId(0)),
@@ -133,9 +133,9 @@ pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
 }
 
 /// Decodes a raft rejection; `None` for a reason added by a newer version.
-pub(in crate::cluster) fn refusal_from_proto(refusal: &pb::Refusal) -> Option<Refusal> {
-    let node = NodeId(refusal.node_id);
-    Some(match refusal.kind {
+pub(in crate::cluster) fn refusal_from_proto(rejection: &pb::Refusal) -> Option<Refusal> {
+    let node = NodeId(rejection.node_id);
+    Some(match rejection.kind {
         1 => Refusal::NoLeader,
         2 => Refusal::NotLeader(node),
         3 => Refusal::Overloaded,

@@ -11,7 +11,7 @@ use storage::codec;
 use super::DecodeError;
 use super::conversions::{
     configuration_from_proto, configuration_to_proto, entry_id_from_proto, entry_id_to_proto,
-    refusal_from_proto, refusal_to_proto, space_from_number, space_to_number,
+    refusal_from_proto, refusal_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
 };
 use proto::cluster as pb;
 use proto::cluster::message::Body as Head;
@@ -23,7 +23,7 @@ pub(super) fn to_proto(message: &Message) -> pb::Message {
         sender_incarnation: sender.incarnation.0,
         sender_boot: sender.boot.0,
         sender_suspicion: sender.suspicion.map(|boot| boot.0),
-        sender_space: space_to_number(sender.space),
+        sender_space: disk_space_level_to_proto(sender.space),
         term: message.term.0,
         body: Some(body_to_proto(&message.body)),
     }
@@ -44,23 +44,23 @@ fn body_to_proto(body: &Body) -> Head {
         Body::Heartbeat(beat) => Head::Heartbeat(pb::Heartbeat {
             commit: beat.commit.0,
             round: beat.round,
-            held: beat.held.map(|held| entry_id_to_proto(held.entry)),
-            held_incarnation: beat.held.map_or(0, |held| held.incarnation.0),
-            everywhere: beat.everywhere.0,
+            held: beat.last_acknowledged.map(|held| entry_id_to_proto(held.entry)),
+            held_incarnation: beat.last_acknowledged.map_or(0, |held| held.incarnation.0),
+            everywhere: beat.min_match_index.0,
         }),
         Body::HeartbeatReply(reply) => Head::HeartbeatReply(pb::HeartbeatReply {
             round: reply.round,
             durable: reply.durable.0,
         }),
         Body::Snapshot(chunk) => Head::Snapshot(pb::SnapshotChunk {
-            meta: Some(meta_to_proto(&chunk.meta)),
+            meta: Some(snapshot_meta_to_proto(&chunk.meta)),
             offset: chunk.offset,
             checksum: chunk.checksum,
         }),
         Body::SnapshotReply(reply) => Head::SnapshotReply(pb::SnapshotReply {
             last: Some(entry_id_to_proto(reply.last)),
             next_offset: reply.next_offset,
-            asked: reply.asked,
+            asked: reply.chunk_offset,
             installed: reply.installed.map(|index| index.0),
         }),
         Body::Forward(proposals) => Head::Forward(forward_to_proto(proposals)),
@@ -97,8 +97,8 @@ fn vote_reply_to_proto(reply: VoteReply) -> pb::VoteReply {
 fn append_reply_to_proto(reply: AppendReply) -> pb::AppendReply {
     let body = match reply {
         AppendReply::Accepted { matched } => pb::append_reply::Body::Accepted(matched.0),
-        AppendReply::Rejected { asked, hint } => pb::append_reply::Body::Rejected(pb::Rejected {
-            asked: asked.0,
+        AppendReply::Rejected { previous_index, hint } => pb::append_reply::Body::Rejected(pb::Rejected {
+            asked: previous_index.0,
             hint: Some(entry_id_to_proto(hint)),
         }),
         AppendReply::NoSpace => pb::append_reply::Body::NoSpace(true),
@@ -106,7 +106,7 @@ fn append_reply_to_proto(reply: AppendReply) -> pb::AppendReply {
     pb::AppendReply { body: Some(body) }
 }
 
-fn meta_to_proto(meta: &SnapshotMeta) -> pb::SnapshotMeta {
+fn snapshot_meta_to_proto(meta: &SnapshotMeta) -> pb::SnapshotMeta {
     pb::SnapshotMeta {
         last: Some(entry_id_to_proto(meta.last)),
         checksum: meta.checksum.0,
@@ -131,7 +131,7 @@ fn forward_to_proto(proposals: &[Proposal]) -> pb::Forward {
 fn outcome_to_proto(outcome: &ProposalOutcome) -> pb::ProposalOutcome {
     let result = match outcome.result {
         Ok(id) => pb::proposal_outcome::Result::Appended(entry_id_to_proto(id)),
-        Err(refusal) => pb::proposal_outcome::Result::Refused(refusal_to_proto(refusal)),
+        Err(rejection) => pb::proposal_outcome::Result::Refused(refusal_to_proto(rejection)),
     };
     pb::ProposalOutcome {
         id: outcome.id.0,
@@ -142,12 +142,12 @@ fn outcome_to_proto(outcome: &ProposalOutcome) -> pb::ProposalOutcome {
 fn read_index_reply_to_proto(reply: &ReadIndexReply) -> pb::ReadIndexReply {
     let result = match reply.result {
         Ok(index) => pb::read_index_reply::Result::Index(index.0),
-        Err(refusal) => pb::read_index_reply::Result::Refused(refusal_to_proto(refusal)),
+        Err(rejection) => pb::read_index_reply::Result::Refused(refusal_to_proto(rejection)),
     };
     pb::ReadIndexReply {
         ids: reply.ids.iter().map(|id| id.0).collect(),
         result: Some(result),
-        asker: reply.asker.0,
+        asker: reply.requester_boot.0,
     }
 }
 
@@ -157,7 +157,7 @@ pub(super) fn from_proto(head: pb::Message, tail: Bytes) -> Result<Message, Deco
         incarnation: Incarnation(head.sender_incarnation),
         boot: Boot(head.sender_boot),
         suspicion: head.sender_suspicion.map(Boot),
-        space: space_from_number(head.sender_space).ok_or(DecodeError::Unknown)?,
+        space: disk_space_level_from_proto(head.sender_space).ok_or(DecodeError::Unknown)?,
     };
     let body = body_from_proto(head.body.ok_or(DecodeError::Unknown)?, tail)?;
     Ok(Message {
@@ -178,18 +178,18 @@ fn body_from_proto(head: Head, tail: Bytes) -> Result<Body, DecodeError> {
         Head::Heartbeat(beat) => Body::Heartbeat(Heartbeat {
             commit: Index(beat.commit),
             round: beat.round,
-            held: beat.held.map(|entry| AcknowledgedEntry {
+            last_acknowledged: beat.held.map(|entry| AcknowledgedEntry {
                 incarnation: Incarnation(beat.held_incarnation),
                 entry: entry_id_from_proto(Some(entry)),
             }),
-            everywhere: Index(beat.everywhere),
+            min_match_index: Index(beat.everywhere),
         }),
         Head::HeartbeatReply(reply) => Body::HeartbeatReply(HeartbeatReply {
             round: reply.round,
             durable: Index(reply.durable),
         }),
         Head::Snapshot(chunk) => Body::Snapshot(SnapshotChunk {
-            meta: meta_from_proto(chunk.meta)?,
+            meta: snapshot_meta_from_proto(chunk.meta)?,
             offset: chunk.offset,
             data: tail,
             checksum: chunk.checksum,
@@ -197,7 +197,7 @@ fn body_from_proto(head: Head, tail: Bytes) -> Result<Body, DecodeError> {
         Head::SnapshotReply(reply) => Body::SnapshotReply(SnapshotReply {
             last: entry_id_from_proto(reply.last),
             next_offset: reply.next_offset,
-            asked: reply.asked,
+            chunk_offset: reply.asked,
             installed: reply.installed.map(Index),
         }),
         Head::Forward(forward) => Body::Forward(forward_from_proto(forward)),
@@ -268,14 +268,14 @@ fn append_reply_from_proto(reply: pb::AppendReply) -> Result<AppendReply, Decode
             matched: Index(matched),
         },
         pb::append_reply::Body::Rejected(rejected) => AppendReply::Rejected {
-            asked: Index(rejected.asked),
+            previous_index: Index(rejected.asked),
             hint: entry_id_from_proto(rejected.hint),
         },
         pb::append_reply::Body::NoSpace(_) => AppendReply::NoSpace,
     })
 }
 
-fn meta_from_proto(meta: Option<pb::SnapshotMeta>) -> Result<SnapshotMeta, DecodeError> {
+fn snapshot_meta_from_proto(meta: Option<pb::SnapshotMeta>) -> Result<SnapshotMeta, DecodeError> {
     let meta = meta.ok_or(DecodeError::Malformed("snapshot chunk has no snapshot metadata"))?;
     let configuration = configuration_from_proto(meta.configuration.unwrap_or_default())
         .ok_or(DecodeError::Malformed("inconsistent membership"))?;
@@ -303,8 +303,8 @@ fn forward_from_proto(forward: pb::Forward) -> Vec<Proposal> {
 fn outcome_from_proto(outcome: pb::ProposalOutcome) -> Result<ProposalOutcome, DecodeError> {
     let result = match outcome.result.ok_or(DecodeError::Unknown)? {
         pb::proposal_outcome::Result::Appended(id) => Ok(entry_id_from_proto(Some(id))),
-        pb::proposal_outcome::Result::Refused(refusal) => {
-            Err(refusal_from_proto(&refusal).ok_or(DecodeError::Unknown)?)
+        pb::proposal_outcome::Result::Refused(rejection) => {
+            Err(refusal_from_proto(&rejection).ok_or(DecodeError::Unknown)?)
         }
     };
     Ok(ProposalOutcome {
@@ -316,13 +316,13 @@ fn outcome_from_proto(outcome: pb::ProposalOutcome) -> Result<ProposalOutcome, D
 fn read_index_reply_from_proto(reply: pb::ReadIndexReply) -> Result<ReadIndexReply, DecodeError> {
     let result = match reply.result.ok_or(DecodeError::Unknown)? {
         pb::read_index_reply::Result::Index(index) => Ok(Index(index)),
-        pb::read_index_reply::Result::Refused(refusal) => {
-            Err(refusal_from_proto(&refusal).ok_or(DecodeError::Unknown)?)
+        pb::read_index_reply::Result::Refused(rejection) => {
+            Err(refusal_from_proto(&rejection).ok_or(DecodeError::Unknown)?)
         }
     };
     Ok(ReadIndexReply {
         ids: reply.ids.into_iter().map(ReadId).collect(),
         result,
-        asker: Boot(reply.asker),
+        requester_boot: Boot(reply.asker),
     })
 }

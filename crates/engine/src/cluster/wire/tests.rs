@@ -184,9 +184,9 @@ fn entries_must_be_contiguous_and_chained() {
     let mut gap = good.clone();
     gap.entries.remove(1);
     let mut unchained = good.clone();
-    let other = Entry::seal(good.entries[1].id, EntryKind::Command, Bytes::new(), Checksum(1));
+    let other = Entry::with_checksum(good.entries[1].id, EntryKind::Command, Bytes::new(), Checksum(1));
     unchained.entries[1] = other;
-    for (append, why) in [
+    for (append, reason) in [
         (gap, "log entries are not contiguous"),
         (unchained, "log entries do not form a checksum chain"),
     ] {
@@ -196,7 +196,7 @@ fn entries_must_be_contiguous_and_chained() {
             ..random_message(&mut random)
         };
         encode(&message, &mut out).unwrap();
-        assert_eq!(decode(&out[LENGTH_BYTES..]), Err(DecodeError::Malformed(why)));
+        assert_eq!(decode(&out[LENGTH_BYTES..]), Err(DecodeError::Malformed(reason)));
     }
 }
 
@@ -258,7 +258,7 @@ fn random_body(random: &mut StdRng) -> Body {
                 matched: Index(random_number(random)),
             },
             1 => AppendReply::Rejected {
-                asked: Index(random_number(random)),
+                previous_index: Index(random_number(random)),
                 hint: random_entry_id(random),
             },
             _ => AppendReply::NoSpace,
@@ -266,11 +266,11 @@ fn random_body(random: &mut StdRng) -> Body {
         6 => Body::Heartbeat(Heartbeat {
             commit: Index(random_number(random)),
             round: random_number(random),
-            held: random.random::<bool>().then(|| AcknowledgedEntry {
+            last_acknowledged: random.random::<bool>().then(|| AcknowledgedEntry {
                 incarnation: Incarnation(random_number(random)),
                 entry: random_entry_id(random),
             }),
-            everywhere: Index(random_number(random)),
+            min_match_index: Index(random_number(random)),
         }),
         7 => Body::HeartbeatReply(HeartbeatReply {
             round: random_number(random),
@@ -285,7 +285,7 @@ fn random_body(random: &mut StdRng) -> Body {
         9 => Body::SnapshotReply(SnapshotReply {
             last: random_entry_id(random),
             next_offset: random_number(random),
-            asked: random.random::<bool>().then(|| random_number(random)),
+            chunk_offset: random.random::<bool>().then(|| random_number(random)),
             installed: random.random::<bool>().then(|| Index(random_number(random))),
         }),
         10 => Body::Forward(
@@ -312,7 +312,7 @@ fn random_body(random: &mut StdRng) -> Body {
             } else {
                 Err(random_rejection(random))
             },
-            asker: Boot(random_number(random)),
+            requester_boot: Boot(random_number(random)),
         }),
         14 => Body::TimeoutNow,
         _ => Body::Cleared(SuspicionCleared {
@@ -366,7 +366,7 @@ fn append_with_payloads(payloads: &[Bytes], random: &mut StdRng) -> Append {
             index: Index(previous.index.0 + 1 + offset as u64),
         };
         let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][random.random_range(0..3)];
-        let entry = Entry::seal(id, kind, payload.clone(), link);
+        let entry = Entry::with_checksum(id, kind, payload.clone(), link);
         link = entry.checksum;
         entries.push(entry);
     }

@@ -13,48 +13,48 @@ const BASE_WEIGHT_MAX: usize = 65_536;
 /// A frame is allowed one additional unit of weight per this many bytes. The smallest metadata pair takes eight bytes,
 /// and a change also contains an address.
 const BYTES_PER_WEIGHT: usize = 8;
-/// Maximum size of [`Message::Ask`](domain::distro::Message::Ask): enough for all buckets, for a record with the longest
+/// Maximum size of [`Message::RequestBuckets`](domain::distro::Message::RequestBuckets): enough for all buckets, for a record with the longest
 /// names, and for some fields of newer versions.
 const BUCKET_REQUEST_BYTES_MAX: usize = 64 * BUCKET_COUNT;
 
 /// Schema of a message: which of its nested messages are counted, by field number.
-pub(super) struct MessageShape {
+pub(super) struct MessageSchema {
     /// Memory usage of one decoded message, in units of about 64 bytes.
     weight: usize,
     bytes_max: usize,
-    nested: &'static [(u32, &'static MessageShape)],
+    nested: &'static [(u32, &'static MessageSchema)],
 }
 
-const fn shape(weight: usize, nested: &'static [(u32, &'static MessageShape)]) -> MessageShape {
-    MessageShape {
+const fn message_schema(weight: usize, nested: &'static [(u32, &'static MessageSchema)]) -> MessageSchema {
+    MessageSchema {
         weight,
         bytes_max: usize::MAX,
         nested,
     }
 }
 
-static METADATA_PAIR_SHAPE: MessageShape = shape(1, &[]);
-static INSTANCE: MessageShape = shape(0, &[(3, &METADATA_PAIR_SHAPE)]);
-static INSTANCE_WITH_HEALTH_SHAPE: MessageShape = shape(0, &[(1, &INSTANCE)]);
-static DELTA: MessageShape = shape(4, &[(6, &INSTANCE_WITH_HEALTH_SHAPE)]);
-static DELTAS: MessageShape = shape(4, &[(3, &DELTA)]);
-static RECORDS: MessageShape = shape(0, &[(4, &DELTAS)]);
-static ORIGIN_DIGEST_SHAPE: MessageShape = shape(2, &[]);
-static VERIFY_MESSAGE_SHAPE: MessageShape = shape(0, &[(1, &ORIGIN_DIGEST_SHAPE)]);
-static BUCKET_REQUEST_SHAPE: MessageShape = MessageShape {
+static METADATA_PAIR_SHAPE: MessageSchema = message_schema(1, &[]);
+static INSTANCE: MessageSchema = message_schema(0, &[(3, &METADATA_PAIR_SHAPE)]);
+static INSTANCE_WITH_HEALTH_SHAPE: MessageSchema = message_schema(0, &[(1, &INSTANCE)]);
+static DELTA: MessageSchema = message_schema(4, &[(6, &INSTANCE_WITH_HEALTH_SHAPE)]);
+static DELTAS: MessageSchema = message_schema(4, &[(3, &DELTA)]);
+static RECORDS: MessageSchema = message_schema(0, &[(4, &DELTAS)]);
+static ORIGIN_DIGEST_SHAPE: MessageSchema = message_schema(2, &[]);
+static VERIFY_MESSAGE_SHAPE: MessageSchema = message_schema(0, &[(1, &ORIGIN_DIGEST_SHAPE)]);
+static BUCKET_REQUEST_SHAPE: MessageSchema = MessageSchema {
     weight: 0,
     bytes_max: BUCKET_REQUEST_BYTES_MAX,
     nested: &[],
 };
-static SERVICE_STAMP_SHAPE: MessageShape = shape(4, &[]);
-static SERVICE_STAMP_LIST_SHAPE: MessageShape = shape(0, &[(1, &SERVICE_STAMP_SHAPE)]);
-static HEARTBEAT_SHAPE: MessageShape = shape(0, &[(1, &INSTANCE)]);
-static FORWARD_REPLY_SHAPE: MessageShape = shape(0, &[(4, &DELTAS)]);
-static FORWARDED_OPERATION_SHAPE: MessageShape =
-    shape(0, &[(5, &INSTANCE_WITH_HEALTH_SHAPE), (7, &HEARTBEAT_SHAPE)]);
+static SERVICE_STAMP_SHAPE: MessageSchema = message_schema(4, &[]);
+static SERVICE_STAMP_LIST_SHAPE: MessageSchema = message_schema(0, &[(1, &SERVICE_STAMP_SHAPE)]);
+static HEARTBEAT_SHAPE: MessageSchema = message_schema(0, &[(1, &INSTANCE)]);
+static FORWARD_REPLY_SHAPE: MessageSchema = message_schema(0, &[(4, &DELTAS)]);
+static FORWARDED_OPERATION_SHAPE: MessageSchema =
+    message_schema(0, &[(5, &INSTANCE_WITH_HEALTH_SHAPE), (7, &HEARTBEAT_SHAPE)]);
 
 /// Messages of a replication stream.
-pub(super) static DISTRO: MessageShape = shape(
+pub(super) static DISTRO: MessageSchema = message_schema(
     0,
     &[
         (2, &RECORDS),
@@ -65,17 +65,17 @@ pub(super) static DISTRO: MessageShape = shape(
     ],
 );
 /// Messages of a forwarding stream.
-pub(super) static FORWARD: MessageShape =
-    shape(0, &[(2, &FORWARDED_OPERATION_SHAPE), (3, &FORWARD_REPLY_SHAPE)]);
+pub(super) static FORWARD: MessageSchema =
+    message_schema(0, &[(2, &FORWARDED_OPERATION_SHAPE), (3, &FORWARD_REPLY_SHAPE)]);
 
 /// Rejects a frame that would take more memory than about ten times its size.
-pub(super) fn check(frame: &[u8], shape: &MessageShape) -> Result<(), WireError> {
+pub(super) fn check_decoded_size(frame: &[u8], shape: &MessageSchema) -> Result<(), WireError> {
     let mut left = BASE_WEIGHT_MAX + frame.len() / BYTES_PER_WEIGHT;
     sum_nested_weights(frame, shape, &mut left)
 }
 
 /// Sums the weights of nested messages. The recursion depth is bounded by the message schemas.
-fn sum_nested_weights(mut message: &[u8], shape: &MessageShape, left: &mut usize) -> Result<(), WireError> {
+fn sum_nested_weights(mut message: &[u8], shape: &MessageSchema, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;
         let nested = shape.nested.iter().find(|(field, _)| *field == number);
@@ -86,13 +86,13 @@ fn sum_nested_weights(mut message: &[u8], shape: &MessageShape, left: &mut usize
         let length = usize::try_from(decode_varint(&mut message)?).unwrap_or(usize::MAX);
         let (body, rest) = message
             .split_at_checked(length)
-            .ok_or(WireError::Impossible("field length exceeds message length"))?;
+            .ok_or(WireError::InvalidValue("field length exceeds message length"))?;
         if length > inner.bytes_max {
-            return Err(WireError::Impossible("too many buckets"));
+            return Err(WireError::InvalidValue("too many buckets"));
         }
         *left = left
             .checked_sub(inner.weight)
-            .ok_or(WireError::Impossible("too many values"))?;
+            .ok_or(WireError::InvalidValue("too many values"))?;
         sum_nested_weights(body, inner, left)?;
         message = rest;
     }
@@ -127,8 +127,8 @@ mod tests {
         let count = 100_000;
         let empty = encode_changes(vec![pb::Delta::default(); count]);
         assert_eq!(
-            check(&empty, &DISTRO),
-            Err(WireError::Impossible("too many values"))
+            check_decoded_size(&empty, &DISTRO),
+            Err(WireError::InvalidValue("too many values"))
         );
         // The smallest realistic change: one letter for each string, and ten metadata pairs.
         let pair = pb::Pair {
@@ -152,7 +152,7 @@ mod tests {
             })),
             ..pb::Delta::default()
         };
-        assert_eq!(check(&encode_changes(vec![real; count]), &DISTRO), Ok(()));
+        assert_eq!(check_decoded_size(&encode_changes(vec![real; count]), &DISTRO), Ok(()));
     }
 
     #[test]
@@ -170,7 +170,7 @@ mod tests {
             frame: Some(pb::forward::Frame::Act(beat)),
             ..pb::Forward::default()
         };
-        assert!(check(&forward.encode_to_vec(), &FORWARD).is_err());
+        assert!(check_decoded_size(&forward.encode_to_vec(), &FORWARD).is_err());
     }
 
     #[test]
@@ -189,7 +189,7 @@ mod tests {
             }
             .encode_to_vec()
         };
-        assert_eq!(check(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO), Ok(()));
-        assert!(check(&ask(vec![0; BUCKET_REQUEST_BYTES_MAX]), &DISTRO).is_err());
+        assert_eq!(check_decoded_size(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO), Ok(()));
+        assert!(check_decoded_size(&ask(vec![0; BUCKET_REQUEST_BYTES_MAX]), &DISTRO).is_err());
     }
 }

@@ -62,15 +62,15 @@ impl MessageGenerator {
     fn delta(&mut self, service: &ServiceKey, service_stamp: Stamp) -> Delta {
         let beats = self.random_bool();
         let owner = match beats {
-            true => Owner::Beats,
+            true => Owner::Heartbeats,
             false => Owner::Connection(format!("c{}", self.number()).into()),
         };
         let body = match self.0.random_range(0..3) {
             0 => None,
-            1 if beats => Some(Body::Tombstone {
+            1 if beats => Some(RecordBody::Tombstone {
                 keep_ms: self.number(),
             }),
-            _ => Some(Body::Live {
+            _ => Some(RecordBody::Live {
                 instance: Arc::new(self.instance()),
                 healthy: self.random_bool(),
             }),
@@ -106,15 +106,15 @@ impl MessageGenerator {
     }
 
     fn origin_digest(&mut self) -> OriginDigest {
-        let mut sums = Box::new([0; BUCKET_COUNT]);
-        sums.iter_mut().for_each(|sum| *sum = self.number());
+        let mut checksums = Box::new([0; BUCKET_COUNT]);
+        checksums.iter_mut().for_each(|sum| *sum = self.number());
         let (known, newest) = (self.number(), self.number());
         OriginDigest {
             origin: self.origin(),
             known: Revision(known),
             newest: Revision(newest.max(known)),
-            sums,
-            silent_ms: self.number(),
+            checksums,
+            since_contact_ms: self.number(),
             absent_ms: self.random_bool().then(|| self.number()),
         }
     }
@@ -123,11 +123,11 @@ impl MessageGenerator {
         match self.0.random_range(0..9) {
             0 => Message::Hello {
                 origin: self.origin(),
-                knows: self
+                known_revision: self
                     .random_bool()
                     .then(|| (self.origin(), Revision(self.number()))),
-                lacks: self.random_bool().then(|| IncompleteData {
-                    awaits_ms: self.number(),
+                incomplete: self.random_bool().then(|| IncompleteData {
+                    remaining_wait_ms: self.number(),
                 }),
             },
             1 => Message::Changes(Arc::new(Batch {
@@ -136,27 +136,27 @@ impl MessageGenerator {
                 through: Revision(self.number()),
                 deltas: self.deltas(),
             })),
-            2 => Message::Known {
+            2 => Message::Ack {
                 origin: self.origin(),
                 known: Revision(self.number()),
-                go_on: self.random_bool(),
+                resume: self.random_bool(),
             },
             3 => Message::Verify {
-                heard: (0..self.0.random_range(0..3))
+                digests: (0..self.0.random_range(0..3))
                     .map(|_| self.origin_digest())
                     .collect(),
                 times: self.logical_times(),
-                lacks: self.random_bool().then(|| IncompleteData {
-                    awaits_ms: self.number(),
+                incomplete: self.random_bool().then(|| IncompleteData {
+                    remaining_wait_ms: self.number(),
                 }),
-                begin_again: self.random_bool(),
+                resync: self.random_bool(),
             },
-            4 => Message::Alive {
+            4 => Message::Heartbeat {
                 times: self.logical_times(),
             },
-            5 => Message::AskVerify,
+            5 => Message::RequestDigests,
             7 => Message::Stamps((0..3).map(|_| (self.service(), Stamp(self.number()))).collect()),
-            6 => Message::Ask {
+            6 => Message::RequestBuckets {
                 origin: self.origin(),
                 buckets: vec![self.0.random_range(0..BUCKET_COUNT), 0],
                 after: self
@@ -183,8 +183,8 @@ impl MessageGenerator {
     fn frame(&mut self) -> Frame {
         let id = self.number();
         if self.random_bool() {
-            let done = [
-                OperationResult::Yes,
+            let result = [
+                OperationResult::Success,
                 OperationResult::Beat {
                     interval_ms: self.number(),
                 },
@@ -192,14 +192,14 @@ impl MessageGenerator {
                 OperationResult::WrongKind(Kind::Ephemeral),
                 OperationResult::WrongKind(Kind::Persistent),
                 OperationResult::Full,
-                OperationResult::NotHere,
+                OperationResult::NotExecuted,
             ];
-            let done = done[self.0.random_range(0..done.len())].clone();
+            let result = result[self.0.random_range(0..result.len())].clone();
             let record = self.random_bool().then(|| self.deltas().pop()).flatten();
             let record = record.map(|delta| (self.origin(), delta));
-            return Frame::Reply(Reply { id, done, record });
+            return Frame::Reply(Reply { id, result, record });
         }
-        let what = match self.0.random_range(0..4) {
+        let kind = match self.0.random_range(0..4) {
             0 => OperationKind::Register {
                 instance: Arc::new(self.instance()),
                 healthy: self.random_bool(),
@@ -213,12 +213,12 @@ impl MessageGenerator {
         let operation = InstanceOperation {
             service: self.service(),
             endpoint: self.endpoint(),
-            what,
+            kind,
         };
         Frame::Request(Request {
             id,
-            asked: Stamp(self.number()),
-            above: Stamp(self.number()),
+            received_stamp: Stamp(self.number()),
+            highest_known_stamp: Stamp(self.number()),
             operation,
         })
     }
@@ -324,7 +324,7 @@ fn page_with_maximum_names_and_metadata_fits_limits() {
             revision: Revision(u64::MAX),
             written: Some((
                 Stamp(u64::MAX),
-                Body::Live {
+                RecordBody::Live {
                     instance: Arc::new(instance),
                     healthy: true,
                 },

@@ -9,13 +9,13 @@ use domain::naming::Stamp;
 
 const MS: Duration = Duration::from_millis(1);
 
-fn service(name: &str) -> ServiceKey {
+fn service_key(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", name)
 }
 
 fn service_changed_event(name: &str) -> RegistryEvent {
     RegistryEvent::Changed {
-        service: service(name),
+        service: service_key(name),
         stamp: Stamp(1),
     }
 }
@@ -33,14 +33,14 @@ fn client_info(id: &str) -> NamingClientInfo {
 fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
     let watch = push.register_client(client_info(id));
     for name in names {
-        watch.add(&service(name), Arc::default()).expect("there is room");
+        watch.add(&service_key(name), Arc::default()).expect("there is room");
     }
     watch
 }
 
 fn services(watch: &NamingWatch) -> Vec<String> {
     let Some(MarkedItems {
-        which: ItemSelection::Some(marked),
+        selection: ItemSelection::Some(marked),
         ..
     }) = watch.watcher().marks.take()
     else {
@@ -48,7 +48,7 @@ fn services(watch: &NamingWatch) -> Vec<String> {
     };
     let names = marked.into_iter().map(|subject| match subject {
         WatcherTask::Service(service) => service.name().to_owned(),
-        WatcherTask::Proof => "proof".to_owned(),
+        WatcherTask::LivenessCheck => "proof".to_owned(),
     });
     names.collect()
 }
@@ -119,7 +119,7 @@ async fn ten_thousand_subscribers_are_all_notified() {
     assert_eq!(push.subscription_counts(), (0, 0, 0));
     let shared = push.lock();
     assert!(shared.watchers.is_empty());
-    assert_eq!(shared.listeners.cost_bytes(), 0);
+    assert_eq!(shared.listeners.charged_bytes(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -130,8 +130,8 @@ async fn remote_deregistration_triggers_liveness_check() {
         subscribe_client(&push, "b", &[]),
     );
     push.on_events(vec![
-        RegistryEvent::Covered("a".into()),
-        RegistryEvent::Covered("gone".into()),
+        RegistryEvent::HiddenByTombstone("a".into()),
+        RegistryEvent::HiddenByTombstone("gone".into()),
     ]);
     assert_eq!((services(&a), services(&b)), (vec!["proof".to_owned()], vec![]));
 }
@@ -144,7 +144,7 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     let taken = (0..)
         .take_while(|number| {
             watch
-                .add(&service(&format!("{long}{number}")), Arc::default())
+                .add(&service_key(&format!("{long}{number}")), Arc::default())
                 .is_ok()
         })
         .count();
@@ -155,13 +155,13 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     );
     assert!(
         push.register_client(client_info("b"))
-            .add(&service("x"), Arc::default())
+            .add(&service_key("x"), Arc::default())
             .is_ok()
     );
     assert_eq!(push.subscription_counts(), (1, taken, taken));
     assert_eq!(push.subscribed_services("a").len(), taken);
     assert_eq!(push.subscribed_services("b"), []);
-    let found = push.service_subscribers(&service(&format!("{long}0")));
-    assert_eq!((found.len(), &*found[0].0.who.id), (1, "a"));
-    assert_eq!(push.service_subscribers(&service("none")).len(), 0);
+    let found = push.service_subscribers(&service_key(&format!("{long}0")));
+    assert_eq!((found.len(), &*found[0].0.client.id), (1, "a"));
+    assert_eq!(push.service_subscribers(&service_key("none")).len(), 0);
 }

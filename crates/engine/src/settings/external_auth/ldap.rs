@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::{GroupRoles, StoredSecret, group_roles, parse_or_report, parse_r_nacos_role, stored_secret};
+use super::{GroupRoles, StoredSecret, parse_group_roles, parse_or_report, parse_r_nacos_role, read_stored_secret};
 use crate::settings::{Sources, value};
 
 const ENABLE: &str = "RNACOS_LDAP_ENABLE";
@@ -132,9 +132,9 @@ struct RawLdapSettings {
 
 impl RawLdapSettings {
     fn from_sources(sources: &mut Sources) -> RawLdapSettings {
-        let enabled = sources.take_optional(ENABLE, value::boolean);
-        let password = stored_secret(sources, BIND_PASSWORD, BIND_PASSWORD_FILE);
-        let mut text = |name| sources.take_optional(name, value::parse_string);
+        let enabled = sources.read_optional(ENABLE, value::parse_boolean);
+        let password = read_stored_secret(sources, BIND_PASSWORD, BIND_PASSWORD_FILE);
+        let mut text = |name| sources.read_optional(name, value::parse_string);
         let texts = RawLdapSettings {
             is_off: enabled == Some(false),
             url: text(URL),
@@ -160,7 +160,7 @@ impl RawLdapSettings {
 
     /// Returns a setting that has no effect without the LDAP URL. The r-nacos variables do not count: they
     /// have no effect in r-nacos either.
-    fn orphaned_setting(&self) -> Option<&'static str> {
+    fn setting_requiring_url(&self) -> Option<&'static str> {
         let given = [
             (BIND_DN, self.bind_dn.is_some()),
             (BIND_PASSWORD, self.password.is_some()),
@@ -182,14 +182,14 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
         return None;
     }
     let Some(url) = &texts.url else {
-        if let Some(name) = texts.orphaned_setting() {
+        if let Some(name) = texts.setting_requiring_url() {
             sources.report_error(URL, &format!("required when {name} is set"));
         }
         return None;
     };
-    let urls = parse_or_report(sources, URL, url, urls).unwrap_or_default();
+    let urls = parse_or_report(sources, URL, url, parse_ldap_urls).unwrap_or_default();
     let starttls = texts.starttls.as_deref();
-    let starttls = starttls.and_then(|text| parse_or_report(sources, STARTTLS, text, value::boolean));
+    let starttls = starttls.and_then(|text| parse_or_report(sources, STARTTLS, text, value::parse_boolean));
     let starttls = starttls.unwrap_or(false);
     if starttls && urls.iter().any(|url| url.is_tls) {
         sources.report_error(
@@ -213,8 +213,8 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
         starttls,
         authorities: texts.ca_file.as_ref().map(PathBuf::from),
         login: read_login_method(sources, &texts, &user_base)?,
-        roles: roles(sources, &texts)?,
-        group_filter: group_filter(sources, &texts),
+        roles: read_group_roles(sources, &texts)?,
+        group_filter: read_group_filter(sources, &texts),
         group_base: texts.group_base,
         user_base,
     })
@@ -284,7 +284,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
     }
 }
 
-fn group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String> {
+fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String> {
     let filter = parse_or_report(
         sources,
         GROUP_FILTER,
@@ -297,9 +297,9 @@ fn group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String
     filter
 }
 
-fn roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
+fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
     let mut roles = match &texts.roles {
-        Some(text) => parse_or_report(sources, ROLES, text, group_roles)?,
+        Some(text) => parse_or_report(sources, ROLES, text, parse_group_roles)?,
         None => GroupRoles::default(),
     };
     roles.add_groups(
@@ -324,9 +324,9 @@ fn roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
 }
 
 /// Parses URLs separated by commas or spaces.
-fn urls(text: &str) -> value::ParseResult<Vec<LdapUrl>> {
+fn parse_ldap_urls(text: &str) -> value::ParseResult<Vec<LdapUrl>> {
     let each = text.split([',', ' ']).filter(|text| !text.is_empty());
-    let urls: Vec<LdapUrl> = each.map(url).collect::<Result<_, _>>()?;
+    let urls: Vec<LdapUrl> = each.map(parse_ldap_url).collect::<Result<_, _>>()?;
     if urls.is_empty() {
         Err(expected_url_message())
     } else {
@@ -338,7 +338,7 @@ fn expected_url_message() -> String {
     "expected one or more comma-separated URLs such as ldaps://ldap.example.com".to_owned()
 }
 
-fn url(text: &str) -> value::ParseResult<LdapUrl> {
+fn parse_ldap_url(text: &str) -> value::ParseResult<LdapUrl> {
     let (scheme, rest) = text.split_once("://").ok_or_else(expected_url_message)?;
     let is_tls = match scheme.to_ascii_lowercase().as_str() {
         "ldap" => false,
@@ -354,7 +354,7 @@ fn url(text: &str) -> value::ParseResult<LdapUrl> {
         (false, true) => format!("{authority}:636"),
         (false, false) => format!("{authority}:389"),
     };
-    let with_port = value::host_port(&with_port).map_err(|_| expected_url_message())?;
+    let with_port = value::parse_host_port(&with_port).map_err(|_| expected_url_message())?;
     let (host, port) = with_port.rsplit_once(':').ok_or_else(expected_url_message)?;
     if host.contains(['@', '?', '%']) {
         return Err(expected_url_message());

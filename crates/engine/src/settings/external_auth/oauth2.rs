@@ -36,8 +36,8 @@ struct RawOauth2Settings {
 
 impl RawOauth2Settings {
     fn from_sources(sources: &mut Sources) -> RawOauth2Settings {
-        let client_secret = sources.take_secret(CLIENT_SECRET, |text| Ok(Secret::new(text.to_owned())));
-        let mut text = |name| sources.take_optional(name, value::parse_string);
+        let client_secret = sources.read_secret(CLIENT_SECRET, |text| Ok(Secret::new(text.to_owned())));
+        let mut text = |name| sources.read_optional(name, value::parse_string);
         RawOauth2Settings {
             client_id: text(CLIENT_ID),
             client_secret,
@@ -55,7 +55,7 @@ impl RawOauth2Settings {
     }
 
     /// A provider endpoint: the configured URL, or the default path on the provider's server.
-    fn address(
+    fn endpoint_url(
         &self,
         sources: &mut Sources,
         name: &'static str,
@@ -74,7 +74,7 @@ impl RawOauth2Settings {
 
 /// Reads the OAuth 2 settings. `None` if OAuth 2 is disabled, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
-    let is_on = sources.take(ENABLE, value::boolean, || false);
+    let is_on = sources.read_or_default(ENABLE, value::parse_boolean, || false);
     let texts = RawOauth2Settings::from_sources(sources);
     if !is_on {
         return None;
@@ -84,14 +84,14 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
             sources.report_error(name, &format!("required by {ENABLE}"));
         }
     }
-    let authorization = texts.address(
+    let authorization = texts.endpoint_url(
         sources,
         AUTHORIZATION_URL,
         texts.authorization.as_ref(),
         "/oauth/authorize",
     );
-    let token = texts.address(sources, TOKEN_URL, texts.token.as_ref(), "/oauth/token");
-    let user_info = texts.address(sources, USERINFO_URL, texts.user_info.as_ref(), "/oauth/userinfo");
+    let token = texts.endpoint_url(sources, TOKEN_URL, texts.token.as_ref(), "/oauth/token");
+    let user_info = texts.endpoint_url(sources, USERINFO_URL, texts.user_info.as_ref(), "/oauth/userinfo");
     let redirect_url = parse_or_report(
         sources,
         REDIRECT_URI,

@@ -1,6 +1,6 @@
 //! Settings of the identity provider.
 
-use super::{GroupRoles, StoredSecret, group_roles, stored_secret};
+use super::{GroupRoles, StoredSecret, parse_group_roles, read_stored_secret};
 use crate::settings::{Sources, value};
 
 const ISSUER: &str = "RNACOS_OIDC_ISSUER";
@@ -123,16 +123,16 @@ impl RawOidcSettings {
             has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
         };
         RawOidcSettings {
-            issuer: sources.take_optional(ISSUER, parse_provider_url),
-            client_id: sources.take_optional(CLIENT_ID, value::parse_string),
-            client_secret: stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
-            redirect_url: sources.take_optional(REDIRECT_URL, parse_callback_url),
-            scopes: sources.take_optional(SCOPES, scopes),
-            user_claim: sources.take_optional(USER_CLAIM, value::parse_string),
-            groups_claim: sources.take_optional(GROUPS_CLAIM, value::parse_string),
-            roles: sources.take_optional(ROLES, group_roles),
-            button: sources.take_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
-            audience: sources.take_optional(AUDIENCE, value::parse_string),
+            issuer: sources.read_optional(ISSUER, parse_provider_url),
+            client_id: sources.read_optional(CLIENT_ID, value::parse_string),
+            client_secret: read_stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
+            redirect_url: sources.read_optional(REDIRECT_URL, parse_callback_url),
+            scopes: sources.read_optional(SCOPES, scopes),
+            user_claim: sources.read_optional(USER_CLAIM, value::parse_string),
+            groups_claim: sources.read_optional(GROUPS_CLAIM, value::parse_string),
+            roles: sources.read_optional(ROLES, parse_group_roles),
+            button: sources.read_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
+            audience: sources.read_optional(AUDIENCE, value::parse_string),
         }
     }
 }

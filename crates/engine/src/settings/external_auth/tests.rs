@@ -92,7 +92,7 @@ fn incomplete_ldap_settings_fail_and_name_missing_ones() {
 
 #[test]
 fn groups_map_to_roles_and_may_be_distinguished_names() {
-    let roles = group_roles("ROLE_ADMIN=cn=ops,dc=a; shop=/shop/dev;ops=/shop/dev;").unwrap();
+    let roles = parse_group_roles("ROLE_ADMIN=cn=ops,dc=a; shop=/shop/dev;ops=/shop/dev;").unwrap();
     assert_eq!(roles.groups().next(), Some(("ROLE_ADMIN", "cn=ops,dc=a")));
     assert_eq!(
         roles.roles_for_member(|group| group == "/shop/dev"),
@@ -100,7 +100,7 @@ fn groups_map_to_roles_and_may_be_distinguished_names() {
     );
     assert!(roles.roles_for_member(|_| false).is_empty());
     for text in ["ops", "=ops", "shop=", "a\tb=c"] {
-        assert!(group_roles(text).is_err(), "{text}");
+        assert!(parse_group_roles(text).is_err(), "{text}");
     }
 }
 

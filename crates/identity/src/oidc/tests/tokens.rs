@@ -11,10 +11,10 @@ use ring::signature::{
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-use super::super::keys::Keys;
+use super::super::keys::SigningKeys;
 use super::super::token::{InvalidProviderToken, UnverifiedToken};
 use super::{AccessTokenError, test_authenticator};
-use support::provider::{MockProvider, now_s, sign};
+use support::provider::{MockProvider, unix_time_secs, sign};
 
 /// A key that only these tests use.
 const RSA: &[u8] = include_bytes!("rsa.der");
@@ -22,16 +22,16 @@ const RSA: &[u8] = include_bytes!("rsa.der");
 const ISSUER: &str = "https://login.example.com";
 
 fn claims() -> Value {
-    json!({"iss": ISSUER, "aud": "api", "client_id": "ci", "exp": now_s() + 60})
+    json!({"iss": ISSUER, "aud": "api", "client_id": "ci", "exp": unix_time_secs() + 60})
 }
 
-fn validation_error(token: &str, keys: &Keys) -> Option<InvalidProviderToken> {
+fn validation_error(token: &str, keys: &SigningKeys) -> Option<InvalidProviderToken> {
     let token = UnverifiedToken::parse(token).expect("a token");
-    token.check(keys, ISSUER, now_s()).err()
+    token.verify(keys, ISSUER, unix_time_secs()).err()
 }
 
-fn keys(all: &Value) -> Keys {
-    Keys::parse(json!({"keys": all}).to_string().as_bytes()).expect("keys")
+fn keys(all: &Value) -> SigningKeys {
+    SigningKeys::parse(json!({"keys": all}).to_string().as_bytes()).expect("keys")
 }
 
 #[test]
@@ -129,10 +129,10 @@ fn unverifiable_token_is_not_reported_as_bad_signature() {
         Some(InvalidProviderToken::NoKey)
     );
     for algorithm in ["HS256", "ES512"] {
-        let why = UnverifiedToken::parse(&signed(algorithm))
+        let reason = UnverifiedToken::parse(&signed(algorithm))
             .unwrap()
             .check_algorithm();
-        assert_eq!(why, Err(InvalidProviderToken::Algorithm(algorithm.to_owned())));
+        assert_eq!(reason, Err(InvalidProviderToken::Algorithm(algorithm.to_owned())));
     }
 }
 
@@ -140,7 +140,7 @@ fn unverifiable_token_is_not_reported_as_bad_signature() {
 async fn token_signed_with_public_data_is_rejected() {
     let provider = MockProvider::start().await;
     let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
-    let claims = json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": now_s() + 60});
+    let claims = json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": unix_time_secs() + 60});
     assert!(matches!(
         logins
             .authenticate_application(&provider.token(claims.clone()))
@@ -218,7 +218,7 @@ async fn applications_authenticate_with_access_tokens() {
             "",
         ),
         (
-            json!({"aud": "api", "azp": "b", "exp": now_s() - 30, "nbf": now_s() + 30}),
+            json!({"aud": "api", "azp": "b", "exp": unix_time_secs() - 30, "nbf": unix_time_secs() + 30}),
             "b",
             "",
         ),
@@ -248,11 +248,11 @@ async fn applications_authenticate_with_access_tokens() {
             AccessTokenError::Expired,
         ),
         (
-            json!({"aud": "api", "azp": "shop-ci", "exp": now_s() - 90}),
+            json!({"aud": "api", "azp": "shop-ci", "exp": unix_time_secs() - 90}),
             AccessTokenError::Expired,
         ),
         (
-            json!({"aud": "api", "azp": "shop-ci", "nbf": now_s() + 90}),
+            json!({"aud": "api", "azp": "shop-ci", "nbf": unix_time_secs() + 90}),
             AccessTokenError::Refused,
         ),
     ] {

@@ -20,7 +20,7 @@ fn members(count: u64) -> Configuration {
 }
 
 /// Builds the state digest after a log entry, for the shared history or a diverged one.
-fn point(index: u64, history: u64) -> DigestPoint {
+fn digest_point(index: u64, history: u64) -> DigestPoint {
     DigestPoint {
         index: Index(index),
         log: Checksum((index * 31 + history) as u32),
@@ -31,10 +31,10 @@ fn point(index: u64, history: u64) -> DigestPoint {
 fn digests(points: impl IntoIterator<Item = (u64, u64)>) -> MemberDigests {
     let points = points
         .into_iter()
-        .map(|(index, history)| (Index(index), point(index, history)));
+        .map(|(index, history)| (Index(index), digest_point(index, history)));
     MemberDigests {
         boot: Boot(1),
-        definition: 1,
+        digest_version: 1,
         points: points.collect(),
     }
 }
@@ -67,7 +67,7 @@ fn divergent_minority_is_reported_in_second_round() {
     assert_eq!(run_round(&mut comparison, 3, &output), [], "one round is none");
     let found = run_round(&mut comparison, 3, &output);
     assert_eq!(summarize_divergences(&found), [(2, vec![1, 3], true)]);
-    assert_eq!((found[0].since, found[0].equal), (Index(9), Index(5)));
+    assert_eq!((found[0].since, found[0].last_equal_index), (Index(9), Index(5)));
     assert_eq!(comparison.differing_members(NodeId(1)), [NodeId(2)]);
     assert_eq!(comparison.differing_members(NodeId(2)), [NodeId(1), NodeId(3)]);
 }
@@ -174,7 +174,7 @@ fn newest_digest_decides_and_older_ones_locate_divergence() {
         assert!(comparison.evaluate_round(&members(2), &output.into()));
     }
     let found = comparison.divergences(&members(2));
-    assert_eq!((found[0].equal, found[0].since), (Index(64), Index(128)));
+    assert_eq!((found[0].last_equal_index, found[0].since), (Index(64), Index(128)));
     // The states differed for a while although the logs were equal, and the differing data was then overwritten.
     let output = [
         (NodeId(1), digests([(128, 0), (256, 0)])),
@@ -188,30 +188,30 @@ fn newest_digest_decides_and_older_ones_locate_divergence() {
 fn only_logs_are_compared_across_digest_versions() {
     let other_state = |index| DigestPoint {
         state: Digest(0),
-        ..point(index, 0)
+        ..digest_point(index, 0)
     };
-    let said = |definition, point: DigestPoint| MemberDigests {
+    let said = |digest_version, point: DigestPoint| MemberDigests {
         boot: Boot(1),
-        definition,
+        digest_version,
         points: [(point.index, point)].into(),
     };
-    for (definition, point, count) in [
+    for (digest_version, point, count) in [
         (1, other_state(9), 1),
         (2, other_state(9), 0),
-        (2, point(9, 1), 1),
+        (2, digest_point(9, 1), 1),
     ] {
         let mut comparison = Comparison::default();
         for _ in 0..2 {
             let said = [
                 (NodeId(1), digests([(9, 0)])),
-                (NodeId(2), said(definition, point)),
+                (NodeId(2), said(digest_version, point)),
             ];
             comparison.evaluate_round(&members(2), &said.into());
         }
         assert_eq!(
             comparison.divergences(&members(2)).len(),
             count,
-            "{definition} {point:?}"
+            "{digest_version} {point:?}"
         );
     }
 }
@@ -226,18 +226,18 @@ fn raft_conflict_is_reported_unless_digests_show_more() {
     };
     for (applied, from_majority) in [(None, false), (Some(Index(8)), false), (Some(Index(9)), true)] {
         let mut found = Vec::new();
-        add_conflict(&mut found, NodeId(1), conflict, applied);
+        add_log_conflict(&mut found, NodeId(1), conflict, applied);
         assert_eq!(summarize_divergences(&found), [(1, vec![2], from_majority)]);
-        add_conflict(&mut found, NodeId(1), conflict, applied);
+        add_log_conflict(&mut found, NodeId(1), conflict, applied);
         assert_eq!(found.len(), 1);
-        add_conflict(&mut found, NodeId(1), conflict, Some(Index(10)));
+        add_log_conflict(&mut found, NodeId(1), conflict, Some(Index(10)));
         assert_eq!(summarize_divergences(&found), [(1, vec![2], true)]);
     }
     let mut comparison = Comparison::default();
     let output = [(1, 9, 0), (2, 9, 1), (3, 9, 1)];
     run_round(&mut comparison, 3, &output);
     let mut found = run_round(&mut comparison, 3, &output);
-    add_conflict(&mut found, NodeId(1), conflict, Some(Index(9)));
+    add_log_conflict(&mut found, NodeId(1), conflict, Some(Index(9)));
     assert_eq!(summarize_divergences(&found), [(1, vec![2, 3], true)]);
 }
 

@@ -9,7 +9,7 @@ fn is_readable(key: &ConfigKey) -> bool {
 }
 
 fn review_counts(reviewed: PermissionReview) -> (usize, usize, usize) {
-    (reviewed.ended, reviewed.revived, reviewed.withheld)
+    (reviewed.suspended, reviewed.resumed, reviewed.withheld)
 }
 
 #[tokio::test(start_paused = true)]

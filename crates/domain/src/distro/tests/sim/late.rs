@@ -15,7 +15,7 @@ const RESUBSCRIBE_PAUSE_MAX_MS: u64 = 12_000;
 
 /// A client that is connected and has not registered yet.
 struct RestoringClient {
-    place: usize,
+    index: usize,
     node: u64,
     connection: Arc<str>,
     /// Time at which the client subscribes to the next service.
@@ -26,11 +26,11 @@ struct RestoringClient {
 
 impl DistroSimulation {
     pub(super) fn run_late_client_scenario(mut self) {
-        self.keeps = true;
+        self.persists_records = true;
         for _ in 0..DEAD_CLIENTS + IMMEDIATE_CLIENTS + LATE_CLIENTS {
             self.new_client();
             if let Some(client) = self.clients.last_mut() {
-                client.way = ClientTransport::Connected { to: None, next_ms: 0 };
+                client.transport = ClientTransport::Connected { to: None, next_ms: 0 };
             }
         }
         // Records must be persisted on their node and replicated to the others.
@@ -42,7 +42,7 @@ impl DistroSimulation {
             client.alive = false;
         }
         for client in self.clients.iter_mut().skip(DEAD_CLIENTS + IMMEDIATE_CLIENTS) {
-            client.way = ClientTransport::Connected {
+            client.transport = ClientTransport::Connected {
                 to: None,
                 next_ms: u64::MAX,
             };
@@ -76,14 +76,14 @@ impl DistroSimulation {
         }
     }
 
-    fn start_late_client(&mut self, place: usize) -> RestoringClient {
+    fn start_late_client(&mut self, index: usize) -> RestoringClient {
         let node = self.random.random_range(1..=NODES);
-        let connection = self.new_connection_id(place);
+        let connection = self.new_connection_id(index);
         let there = self.node_time_ms(node);
         let registry = &mut self.nodes.get_mut(&node).expect("one of them").registry;
         registry.on_client_connected(there, &connection);
         RestoringClient {
-            place,
+            index,
             node,
             connection,
             next_ms: self.now_ms + self.random.random_range(0..RESUBSCRIBE_PAUSE_MAX_MS),
@@ -95,7 +95,7 @@ impl DistroSimulation {
     /// registered.
     fn step_restoring_client(&mut self, client: &mut RestoringClient) -> bool {
         if self.now_ms >= client.registers_ms {
-            self.clients[client.place].way = ClientTransport::Connected { to: None, next_ms: 0 };
+            self.clients[client.index].transport = ClientTransport::Connected { to: None, next_ms: 0 };
             return false;
         }
         if self.now_ms >= client.next_ms {

@@ -15,10 +15,10 @@ use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_synced_i
 pub(super) struct Cluster {
     pub(super) sides: LocalInstances,
     /// The sync records in the replicated state.
-    pub(super) notes: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
-    pub(super) memory: ServiceSyncState,
+    pub(super) records: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
+    pub(super) sync_state: ServiceSyncState,
     removals: RemovalGuard<(Option<Side>, Endpoint)>,
-    pub(super) contact: u64,
+    pub(super) session_id: u64,
     /// Number of requests that changed the remote registry.
     pub(super) written: usize,
 }
@@ -53,20 +53,20 @@ impl Cluster {
 
     /// Fails over to another node, which has only the sync records.
     pub(super) fn fail_over(&mut self) {
-        (self.memory, self.removals) = Default::default();
-        for (endpoint, (target, note)) in &self.notes {
-            self.memory.set_sync_record(*target, endpoint, Some(*note));
+        (self.sync_state, self.removals) = Default::default();
+        for (endpoint, (target, note)) in &self.records {
+            self.sync_state.set_sync_record(*target, endpoint, Some(*note));
         }
     }
 
     pub(super) fn send_heartbeats(&self, nacos: &mut Nacos) {
-        for endpoint in self.memory.remote_copies() {
+        for endpoint in self.sync_state.remote_copies() {
             let Some(client) = self.sides.clients.get(endpoint) else {
                 continue;
             };
             if let (false, Some(Some(content))) = (
                 nacos.heartbeat(endpoint, Client::Http),
-                self.memory.remote_copy(endpoint),
+                self.sync_state.remote_copy(endpoint),
             ) {
                 assert!(client.healthy);
                 nacos.register(endpoint, Client::Http, with_sync_marker(content), true);
@@ -77,17 +77,17 @@ impl Cluster {
     /// Compares both sides once. `is_lost` decides for each request whether it is dropped.
     pub(super) fn compare(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
         let now_ms = nacos.now_ms;
-        let plan = self.memory.compare(ServiceSyncSnapshot {
+        let plan = self.sync_state.compare(ServiceSyncSnapshot {
             now_ms,
-            there: &nacos.list(self.contact),
-            here: &self.sides,
+            remote: &nacos.list(self.session_id),
+            local: &self.sides,
             rules: SyncRules {
                 keeps_edits: nacos.keeps_edits,
                 ..SyncRules::default()
             },
         });
         self.apply_local_changes(&plan);
-        let gone = plan.gone.into_iter().map(|(at, effect)| ((None, at), effect));
+        let gone = plan.stale_copies.into_iter().map(|(at, effect)| ((None, at), effect));
         let removed = plan.removed.into_iter();
         let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
         // Assume that other services have 1,000 instances, which count towards the removal limits.
@@ -97,10 +97,10 @@ impl Cluster {
         for (side, endpoint) in judged.remove {
             match side {
                 None => drop(self.sides.copies.remove(&endpoint)),
-                Some(Side::Ours) => drop(self.sides.persistent.remove(&endpoint)),
-                Some(Side::Theirs) => {
+                Some(Side::Local) => drop(self.sides.persistent.remove(&endpoint)),
+                Some(Side::Remote) => {
                     nacos.deregister(&endpoint, Client::Persistent);
-                    self.memory.record_deregistration(now_ms, &endpoint);
+                    self.sync_state.record_deregistration(now_ms, &endpoint);
                 }
             }
         }
@@ -111,13 +111,13 @@ impl Cluster {
             self.written += 1;
             send_remote_write(nacos, &write);
         }
-        for endpoint in plan.ended {
+        for endpoint in plan.finished_copies {
             self.store_sync_record(WriteTarget::Copy, &endpoint, None);
         }
     }
 
     fn apply_local_changes(&mut self, plan: &SyncPlan) {
-        for (target, endpoint, note) in &plan.notes {
+        for (target, endpoint, note) in &plan.records {
             self.store_sync_record(*target, endpoint, *note);
         }
         self.sides.persistent.extend(plan.stored.iter().cloned());
@@ -134,16 +134,16 @@ impl Cluster {
 
     fn store_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match note {
-            Some(note) => self.notes.insert(endpoint.clone(), (target, note)),
-            None => self.notes.remove(endpoint),
+            Some(note) => self.records.insert(endpoint.clone(), (target, note)),
+            None => self.records.remove(endpoint),
         };
-        self.memory.set_sync_record(target, endpoint, note);
+        self.sync_state.set_sync_record(target, endpoint, note);
     }
 }
 
 fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
     let (endpoint, plain) = (&write.endpoint, Arc::clone(&write.registered.instance));
-    match (write.verb, write.target) {
+    match (write.operation, write.target) {
         (WriteOperation::Register, WriteTarget::Copy) => {
             nacos.register(endpoint, Client::Http, with_sync_marker(&write.registered), true)
         }

@@ -31,7 +31,7 @@ pub(super) struct Record {
     /// Whether the sync worker wrote the record.
     pub(super) is_copy: bool,
     registered_ms: u64,
-    beaten_ms: u64,
+    last_heartbeat_ms: u64,
 }
 
 #[derive(Debug, Default)]
@@ -44,11 +44,11 @@ pub(super) struct Nacos {
     /// Operator edits, each with its expiry time, if any.
     edits: BTreeMap<Endpoint, (InstanceOverride, Option<u64>)>,
     /// Time at which one of two clients at the same address last deregistered.
-    doubled: BTreeMap<Endpoint, u64>,
+    duplicate_removed_ms: BTreeMap<Endpoint, u64>,
     /// The instances that lists currently return.
     shown: Vec<(Endpoint, Client, Arc<Instance>)>,
     /// Time of the next list refresh.
-    renewed_ms: Option<u64>,
+    next_refresh_ms: Option<u64>,
 }
 
 impl Nacos {
@@ -60,7 +60,7 @@ impl Nacos {
     }
 
     fn schedule_list_refresh(&mut self) {
-        self.renewed_ms.get_or_insert(self.now_ms + LIST_DELAY_MS);
+        self.next_refresh_ms.get_or_insert(self.now_ms + LIST_DELAY_MS);
     }
 
     pub(super) fn register(
@@ -74,7 +74,7 @@ impl Nacos {
             instance,
             is_copy,
             registered_ms: self.now_ms,
-            beaten_ms: self.now_ms,
+            last_heartbeat_ms: self.now_ms,
         };
         self.records.insert((endpoint.clone(), client), record);
         if let Some((_, ends_ms)) = self.edits.get_mut(endpoint) {
@@ -89,7 +89,7 @@ impl Nacos {
             ends_ms.get_or_insert(self.now_ms + EDIT_EXPIRY_MS);
         }
         if self.records.keys().any(|(at, _)| at == endpoint) {
-            self.doubled.insert(endpoint.clone(), self.now_ms);
+            self.duplicate_removed_ms.insert(endpoint.clone(), self.now_ms);
         }
         self.schedule_list_refresh();
         Some(record)
@@ -98,7 +98,7 @@ impl Nacos {
     /// Handles a heartbeat. Returns false if the instance is unknown.
     pub(super) fn heartbeat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
         let record = self.records.get_mut(&(endpoint.clone(), client));
-        record.map(|record| record.beaten_ms = self.now_ms).is_some()
+        record.map(|record| record.last_heartbeat_ms = self.now_ms).is_some()
     }
 
     pub(super) fn edit(&mut self, endpoint: &Endpoint, instance: Arc<Instance>) {
@@ -132,21 +132,21 @@ impl Nacos {
     pub(super) fn restart(&mut self) {
         self.records
             .retain(|(_, client), _| *client == Client::Persistent);
-        self.renewed_ms = Some(self.now_ms);
+        self.next_refresh_ms = Some(self.now_ms);
     }
 
     pub(super) fn advance_time(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
         let records = self.records.iter();
         let expired = records
-            .filter(|((_, by), it)| *by == Client::Http && now_ms >= it.beaten_ms + HEARTBEAT_TIMEOUT_MS);
+            .filter(|((_, by), it)| *by == Client::Http && now_ms >= it.last_heartbeat_ms + HEARTBEAT_TIMEOUT_MS);
         for (endpoint, client) in expired.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.deregister(&endpoint, client);
         }
         // An expired edit becomes visible with the next change.
         self.edits
             .retain(|_, (_, ends_ms)| ends_ms.is_none_or(|ms| now_ms < ms));
-        if self.renewed_ms.take_if(|ms| *ms <= now_ms).is_some() {
+        if self.next_refresh_ms.take_if(|ms| *ms <= now_ms).is_some() {
             let shown = self.records.iter().map(|((endpoint, client), record)| {
                 let edit = self.edits.get(endpoint).cloned().unwrap_or_default().0;
                 (
@@ -166,7 +166,7 @@ impl Nacos {
 
     /// Whether an operator edit expires at about this time although its instance is registered.
     pub(super) fn is_edit_expiring(&self, endpoint: &Endpoint) -> bool {
-        let since_ms = self.doubled.get(endpoint).map(|ms| self.now_ms - ms);
+        let since_ms = self.duplicate_removed_ms.get(endpoint).map(|ms| self.now_ms - ms);
         since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
     }
 
@@ -179,12 +179,12 @@ impl Nacos {
     /// Lists the service as the sync worker reads it.
     pub(super) fn list(&self, contact: u64) -> RemoteService {
         let mut there = RemoteService {
-            contact: Some(contact),
+            session_id: Some(contact),
             ..RemoteService::default()
         };
         for (endpoint, client, instance) in self.shown.iter().cloned() {
-            let made = match instance.metadata.get(COPY_MARKER_KEY) {
-                Some(_) => InstanceOrigin::ByUs,
+            let origin = match instance.metadata.get(COPY_MARKER_KEY) {
+                Some(_) => InstanceOrigin::ByThisCluster,
                 None => InstanceOrigin::ByApplication,
             };
             let instance = Arc::new(Instance {
@@ -202,7 +202,7 @@ impl Nacos {
                 Client::Http | Client::Grpc => there.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
-                    made,
+                    origin,
                 }),
             }
         }

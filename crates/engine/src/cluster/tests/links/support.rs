@@ -30,11 +30,11 @@ pub(super) enum LinkEvent {
 /// Records all calls and checks their order.
 #[derive(Debug)]
 pub(super) struct RecordingLinkService {
-    told: mpsc::Sender<LinkEvent>,
+    events: mpsc::Sender<LinkEvent>,
     pub(super) open: Mutex<BTreeMap<(LinkKind, NodeId), LinkId>>,
-    pub(super) late: AtomicBool,
+    pub(super) is_suspended: AtomicBool,
     /// While this is set, the service blocks on frames of this kind.
-    shut: (Mutex<Option<LinkKind>>, Condvar),
+    blocked_kind: (Mutex<Option<LinkKind>>, Condvar),
 }
 
 impl LinkService for RecordingLinkService {
@@ -57,7 +57,7 @@ impl LinkService for RecordingLinkService {
         if frame == "nonsense" {
             return Err(MalformedFrame("nonsense".to_owned()));
         }
-        let (shut, changed) = &self.shut;
+        let (shut, changed) = &self.blocked_kind;
         // The frame is recorded under this lock. So a test that has seen a frame and then sets `shut` blocks the next
         // frame, not this one.
         let mut shut = shut.lock().unwrap();
@@ -77,13 +77,13 @@ impl LinkService for RecordingLinkService {
     }
 
     fn was_suspended(&self, kind: LinkKind) -> bool {
-        kind == Forward && self.late.load(Ordering::SeqCst)
+        kind == Forward && self.is_suspended.load(Ordering::SeqCst)
     }
 }
 
 impl RecordingLinkService {
     fn record(&self, reported: LinkEvent) {
-        let result = self.told.try_send(reported);
+        let result = self.events.try_send(reported);
         // At the end of a test the receiver may be dropped before the links end.
         assert!(
             !matches!(result, Err(TrySendError::Full(_))),
@@ -92,17 +92,17 @@ impl RecordingLinkService {
     }
 
     pub(super) fn block_frames(&self, kind: Option<LinkKind>) {
-        *self.shut.0.lock().unwrap() = kind;
-        self.shut.1.notify_all();
+        *self.blocked_kind.0.lock().unwrap() = kind;
+        self.blocked_kind.1.notify_all();
     }
 }
 
 /// A node with links.
 pub(super) struct LinkedNode {
     pub(super) node: TestNode,
-    pub(super) notes: Arc<RecordingLinkService>,
-    told: Mutex<mpsc::Receiver<LinkEvent>>,
-    _opens: UnblockGuard,
+    pub(super) recorder: Arc<RecordingLinkService>,
+    events: Mutex<mpsc::Receiver<LinkEvent>>,
+    _unblock: UnblockGuard,
 }
 
 /// Releases blocked frames when it is dropped, so that a failed test does not hang.
@@ -120,22 +120,22 @@ impl LinkedNode {
     }
 
     pub(super) fn start_with_config(setup: TestNodeConfig) -> LinkedNode {
-        let (told, received) = mpsc::channel(1 << 16);
-        let notes = Arc::new(RecordingLinkService {
-            told,
+        let (events, received) = mpsc::channel(1 << 16);
+        let recorder = Arc::new(RecordingLinkService {
+            events,
             open: Mutex::default(),
-            late: AtomicBool::new(false),
-            shut: (Mutex::new(None), Condvar::new()),
+            is_suspended: AtomicBool::new(false),
+            blocked_kind: (Mutex::new(None), Condvar::new()),
         });
         let node = TestNode::start_with_config(TestNodeConfig {
-            links: Some(notes.clone()),
+            links: Some(recorder.clone()),
             ..setup
         });
         LinkedNode {
             node,
-            _opens: UnblockGuard(notes.clone()),
-            notes,
-            told: Mutex::new(received),
+            _unblock: UnblockGuard(recorder.clone()),
+            recorder,
+            events: Mutex::new(received),
         }
     }
 
@@ -144,7 +144,7 @@ impl LinkedNode {
     }
 
     pub(super) async fn next_event(&self, what: &str) -> LinkEvent {
-        let next = std::future::poll_fn(|cx| self.told.lock().unwrap().poll_recv(cx));
+        let next = std::future::poll_fn(|cx| self.events.lock().unwrap().poll_recv(cx));
         match timeout(TEST_TIMEOUT, next).await {
             Ok(reported) => reported.expect("the service lives"),
             Err(_) => panic!("node {} waited in vain for {what}", self.node.id),
@@ -164,7 +164,7 @@ impl LinkedNode {
         }
     }
 
-    pub(super) async fn opened(&self, kind: LinkKind, peer: NodeId) -> Link {
+    pub(super) async fn wait_until_opened(&self, kind: LinkKind, peer: NodeId) -> Link {
         self.wait_for_event("a link", |reported| match reported {
             LinkEvent::Opened(of, to, link) if (of, to) == (kind, peer) => Some(link),
             _ => None,
@@ -186,7 +186,7 @@ impl LinkedNode {
         links
     }
 
-    pub(super) async fn closed(&self, link: &Link) {
+    pub(super) async fn wait_until_closed(&self, link: &Link) {
         self.wait_for_event("the end of a link", |reported| match reported {
             LinkEvent::Closed(_, _, id) if id == link.id() => Some(()),
             _ => None,
@@ -217,8 +217,8 @@ impl LinkedNode {
 pub(super) struct LinkedPair {
     pub(super) first: LinkedNode,
     pub(super) second: LinkedNode,
-    pub(super) here: BTreeMap<LinkKind, Link>,
-    pub(super) there: BTreeMap<LinkKind, Link>,
+    pub(super) first_links: BTreeMap<LinkKind, Link>,
+    pub(super) second_links: BTreeMap<LinkKind, Link>,
 }
 
 pub(super) async fn linked_pair() -> LinkedPair {
@@ -229,34 +229,34 @@ pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> Linke
     let members = membership(&[first.node.member(), second.node.member()]);
     second.set_members(&members);
     first.set_members(&members);
-    let here = first.wait_for_both_links(second.node.id).await;
-    let there = second.wait_for_both_links(first.node.id).await;
+    let first_links = first.wait_for_both_links(second.node.id).await;
+    let second_links = second.wait_for_both_links(first.node.id).await;
     LinkedPair {
         first,
         second,
-        here,
-        there,
+        first_links,
+        second_links,
     }
 }
 
 impl LinkedPair {
     /// Waits until both sides have seen the link of this kind close, and a new link transfers frames.
     pub(super) async fn wait_for_reconnect(&mut self, kind: LinkKind) {
-        self.first.closed(&self.here[&kind]).await;
-        self.second.closed(&self.there[&kind]).await;
+        self.first.wait_until_closed(&self.first_links[&kind]).await;
+        self.second.wait_until_closed(&self.second_links[&kind]).await;
         self.wait_for_new_link(kind).await;
     }
 
     pub(super) async fn wait_for_new_link(&mut self, kind: LinkKind) {
-        let here = self.first.opened(kind, self.second.node.id).await;
-        let there = self.second.opened(kind, self.first.node.id).await;
-        assert!(here.id() > self.here[&kind].id());
+        let here = self.first.wait_until_opened(kind, self.second.node.id).await;
+        let there = self.second.wait_until_opened(kind, self.first.node.id).await;
+        assert!(here.id() > self.first_links[&kind].id());
         here.send("new".into()).unwrap();
         there.send("new".into()).unwrap();
         assert_eq!(self.first.receive_frames(&here, 1).await, ["new"]);
         assert_eq!(self.second.receive_frames(&there, 1).await, ["new"]);
-        self.here.insert(kind, here);
-        self.there.insert(kind, there);
+        self.first_links.insert(kind, here);
+        self.second_links.insert(kind, there);
     }
 }
 
@@ -328,11 +328,11 @@ pub(super) async fn request_link_with_credentials(
 /// State of the connections through a [`TestProxy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProxyState {
-    Free,
+    Forwarding,
     /// Open connections are closed and new ones are rejected.
     Cut,
     /// Connections stay open, but transfer nothing.
-    Silent,
+    Blackhole,
 }
 
 /// A proxy in front of a node.
@@ -348,15 +348,15 @@ impl TestProxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (to, _) = watch::channel(String::new());
-        let (state, _) = watch::channel(ProxyState::Free);
+        let (state, _) = watch::channel(ProxyState::Forwarding);
         let shutdown = Shutdown::new();
         let (target, now, all) = (to.subscribe(), state.subscribe(), shutdown.clone());
-        shutdown.spawn_while_running(async move {
+        shutdown.spawn_until_shutdown(async move {
             loop {
                 let Ok((stream, _)) = listener.accept().await else {
                     return;
                 };
-                all.spawn_while_running(proxy_connection(stream, target.borrow().clone(), now.clone()));
+                all.spawn_until_shutdown(proxy_connection(stream, target.borrow().clone(), now.clone()));
             }
         });
         TestProxy {
@@ -388,10 +388,10 @@ pub(super) async fn proxy_connection(mut caller: TcpStream, to: String, state: w
     };
     let held_up = tokio::select! {
         biased;
-        () = changed(|state| state != ProxyState::Free) => true,
+        () = changed(|state| state != ProxyState::Forwarding) => true,
         () = carry => false,
     };
     if held_up {
-        changed(|state| state != ProxyState::Silent).await;
+        changed(|state| state != ProxyState::Blackhole).await;
     }
 }

@@ -36,16 +36,16 @@ async fn main() {
         }
         let (clients, registries) = (clients.clone(), registries.clone());
         tokio::spawn(async move {
-            let answer = if registries.handles_command(&command) {
+            let response = if registries.handles_command(&command) {
                 registries.handle_command(&command).await
             } else {
                 handle_command(&clients, &command).await
             };
-            let answer = match answer {
+            let response = match response {
                 Ok(value) => json!({"id": command["id"], "ok": value}),
                 Err(error) => json!({"id": command["id"], "error": error}),
             };
-            print_line(&answer);
+            print_line(&response);
         });
     }
 }
