@@ -5,11 +5,11 @@
 //! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
 //! directory with its handlers and routes.
 
-mod content;
+mod response_body;
 mod cookie;
 mod cross_site;
 mod dialect;
-mod expensive;
+mod expensive_reads;
 mod file;
 mod form;
 mod guard;
@@ -18,9 +18,9 @@ mod multipart;
 mod names;
 #[cfg(feature = "openapi")]
 pub mod openapi;
-mod pages;
+mod pagination;
 #[cfg(feature = "openapi")]
-mod recorder;
+mod param_recorder;
 mod release_options;
 mod reply;
 mod request;

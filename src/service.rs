@@ -38,5 +38,5 @@ pub mod undo;
 pub mod webhooks;
 
 pub use self::base::caller::Caller;
-pub use self::base::shared::SharedDependencies;
+pub use self::base::dependencies::SharedDependencies;
 pub use self::services::{MigrationServices, NamingServices, OperationalServices, Services};

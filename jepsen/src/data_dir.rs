@@ -6,7 +6,7 @@
 pub mod case;
 pub mod checker;
 pub mod sample;
-pub mod trial;
+pub mod runner;
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -22,7 +22,7 @@ use crate::strace;
 use crate::verdict::{Report, log_progress};
 use case::{Case, Fault};
 use sample::{SampleDataDirs, SampleKind};
-use trial::CaseRunner;
+use runner::CaseRunner;
 
 /// Time within which a node must serve, exit, or recover.
 const NODE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -174,7 +174,7 @@ async fn select_cases(
             "system call failures, because strace is missing or not permitted to trace",
         );
     }
-    let can_forbid = trial::unprivileged_wrapper().is_some();
+    let can_forbid = runner::unprivileged_wrapper().is_some();
     if !can_forbid {
         report.add_measurement(
             "SKIPPED",

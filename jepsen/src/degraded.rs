@@ -16,7 +16,7 @@ mod schedules;
 mod sdks;
 mod session;
 mod testbed;
-mod trial;
+mod runner;
 
 use std::path::{Path, PathBuf};
 
@@ -80,7 +80,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     for condition in select_conditions(plan, seed) {
         let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
         let rng = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
-        let result = Box::pin(trial::run(&template, &directory, plan, condition, rng))
+        let result = Box::pin(runner::run(&template, &directory, plan, condition, rng))
             .await
             .with_context(|| format!("{condition} with seed {seed}"))?;
         let summary = format!(

@@ -10,7 +10,7 @@
 //! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`image`] (an in-memory data
 //! directory). Each scenario is a module that uses them.
 
-pub mod announcement;
+pub mod three_node_example;
 pub mod api;
 pub mod chaos;
 pub mod cluster;
@@ -37,7 +37,7 @@ pub mod restored_copy;
 pub mod scale;
 pub mod scheduled_release;
 pub mod sdk;
-pub mod seeded;
+pub mod seeded_bugs;
 pub mod small_volume;
 pub mod stale_data_dirs;
 pub mod state_consistency;

@@ -13,9 +13,9 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    announcement, chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins,
+    three_node_example, chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins,
     naming, old_version_crash, pause_leader, power_cut, quiet_year, restored_copy, scale, scheduled_release,
-    seeded, small_volume, stale_data_dirs, syncs, upgrade,
+    seeded_bugs, small_volume, stale_data_dirs, syncs, upgrade,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -306,7 +306,7 @@ struct HostileArguments {
 #[derive(Debug, Args)]
 struct SeededArguments {
     /// Test only these bugs.
-    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded::BUGS.map(|bug| bug.name)))]
+    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded_bugs::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
     /// First seed [default: random].
     #[arg(long)]
@@ -395,9 +395,9 @@ fn try_main() -> anyhow::Result<u8> {
 
 async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     match scenario {
-        Scenario::Announcement { own_ports } => announcement::run(server, scratch, own_ports).await,
+        Scenario::Announcement { own_ports } => three_node_example::run(server, scratch, own_ports).await,
         Scenario::NamingAnnouncement { own_ports } => {
-            naming::announcement::run(server, scratch, own_ports).await
+            naming::three_node_example::run(server, scratch, own_ports).await
         }
         Scenario::Naming(naming) => run_naming_series(server, scratch, naming).await,
         Scenario::Degraded(plan) => degraded::run(server, scratch, &plan).await,
@@ -521,14 +521,14 @@ async fn run_seeded_bugs(
     scratch: &ScratchDir,
     seeded: SeededArguments,
 ) -> anyhow::Result<Report> {
-    let plan = seeded::Plan {
+    let plan = seeded_bugs::Plan {
         only: seeded.only,
         first_seed: seeded.seed.unwrap_or_else(chaos::fresh_seed),
         duration: Duration::from_secs(seeded.seconds),
         runs: seeded.runs,
         network: seeded.network,
     };
-    seeded::run(server, scratch, &seeded.output, &plan).await
+    seeded_bugs::run(server, scratch, &seeded.output, &plan).await
 }
 
 /// Successive runs, each with the next seed.

@@ -30,7 +30,7 @@ use record::{
     SharedRunRecord,
 };
 
-pub mod announcement;
+pub mod three_node_example;
 pub mod checker;
 pub mod clients;
 mod grpc_client;

@@ -208,7 +208,7 @@ mod tests {
     use super::*;
     use crate::content::ContentGenerator;
     use crate::grpc::{SdkClient, grpc_address};
-    use crate::grpc_work::{ExpectedResponse, GrpcConnection};
+    use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
     use crate::run::{VerificationLevel, Workload};
 
     #[tokio::test]

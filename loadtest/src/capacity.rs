@@ -3,8 +3,8 @@
 //!
 //! Each case needs a freshly started node, because a process reuses freed memory.
 
-mod large;
-mod many;
+mod large_payloads;
+mod memory_per_item;
 mod overflow;
 
 use std::fmt;
@@ -88,10 +88,10 @@ pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResu
     wait_until_open(&[plan.address]).await?;
     let (before, started) = (plan.usage()?, tokio::time::Instant::now());
     let mut figures = match case {
-        Case::Listeners | Case::Subscriptions => many::measure_watches(plan, case).await?,
-        Case::Instances => many::measure_instances(plan).await?,
-        Case::Wide => large::measure_large_list(plan).await?,
-        Case::Config => large::measure_large_config(plan).await?,
+        Case::Listeners | Case::Subscriptions => memory_per_item::measure_watches(plan, case).await?,
+        Case::Instances => memory_per_item::measure_instances(plan).await?,
+        Case::Wide => large_payloads::measure_large_list(plan).await?,
+        Case::Config => large_payloads::measure_large_config(plan).await?,
         Case::Overflow => overflow::run(plan).await?,
     };
     let used = plan.usage()?.since(before);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use loadtest::cluster::{ClusterComparison, ClusterPlan, compare};
 use loadtest::process::ScratchDir;
-use loadtest::work::Workload;
+use loadtest::workload::Workload;
 
 use crate::print_line;
 

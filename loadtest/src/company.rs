@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::SimulatedApplications;
 use crate::content::SeededRng;
-use crate::figures::Latency;
+use crate::results::Latency;
 use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
 use crate::run::resolve_addresses;

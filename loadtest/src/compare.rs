@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::figures::RunResults;
+use crate::results::RunResults;
 use crate::peers::{Peer, RunningServer};
 use crate::process::ScratchDir;
 use crate::run::{Plan, Workload, run};

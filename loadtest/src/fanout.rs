@@ -16,10 +16,10 @@ use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::figures::{Latency, histogram, record_latency};
+use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{ClientOptions, PushHandler, SdkClient};
 use crate::procfs;
-use crate::sessions::open_many_with_options;
+use crate::idle_connections::open_many_with_options;
 
 pub mod config;
 

@@ -3,7 +3,7 @@
 
 mod ledger;
 pub mod migration;
-mod sides;
+mod servers;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -15,14 +15,14 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::sides::RegistryClient;
-pub use self::sides::ServerBinary;
+use self::servers::RegistryClient;
+pub use self::servers::ServerBinary;
 use crate::content::SeededRng;
 use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
 use crate::process::ScratchDir;
 use crate::procfs;
-use crate::stored::join_all;
+use crate::stored_configs::join_all;
 
 /// Timeout of the initial sync. Exceeding it fails the run.
 const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);

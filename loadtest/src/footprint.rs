@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use crate::content::ContentGenerator;
 use crate::procfs;
 use crate::run::{Plan, resolve_addresses};
-use crate::stored::{publish_all, read_back};
+use crate::stored_configs::{publish_all, read_back};
 
 /// Interval at which memory and disk usage are sampled while the node is idle.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);

@@ -13,7 +13,7 @@ use clap::Args;
 use loadtest::content::ContentGenerator;
 use loadtest::process::{Program, ScratchDir};
 use loadtest::run::{Plan, VerificationLevel, Workload};
-use loadtest::{ports, stored};
+use loadtest::{ports, stored_configs};
 
 use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
 
@@ -98,7 +98,7 @@ async fn count_instructions(
         Vec::from_iter(0..plan.keys),
     );
     for version in 0..=rounds {
-        stored::publish(&plan, &[address], &contents, &keys, version).await?;
+        stored_configs::publish(&plan, &[address], &contents, &keys, version).await?;
     }
     let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(

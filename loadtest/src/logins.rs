@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::figures::{Latency, histogram, record_latency};
+use crate::results::{Latency, histogram, record_latency};
 use crate::http::{Connection, encode_form, write_form};
 use crate::procfs;
 use crate::run::CONFIGS_PATH;

@@ -1,11 +1,11 @@
-//! The `logins` and `fleet` subcommands. `logins` starts two servers, one of which enforces authentication.
+//! The `logins` and `login_storm` subcommands. `logins` starts two servers, one of which enforces authentication.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::fleet::{Accounts, FleetPlan, run_login_storms};
+use loadtest::login_storm::{Accounts, FleetPlan, run_login_storms};
 use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, measure_logins};
 use loadtest::ports;
 use loadtest::process::ScratchDir;

@@ -16,8 +16,8 @@ use loadtest::peers::wait_until_serving;
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
 use loadtest::run::{Plan, VerificationLevel, Workload, run};
-use loadtest::sessions::{IdlePlan, hold_idle_connections};
-use loadtest::tools::{McpPollingPlan, measure_mcp_polling};
+use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
+use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 
 mod capacity_cli;
 mod cluster_cli;

@@ -17,7 +17,7 @@ pub mod fill;
 pub mod heartbeats;
 pub mod propagation;
 pub mod storm;
-pub(crate) mod work;
+pub(crate) mod workload;
 
 /// Path of register and deregister on every Nacos-compatible server.
 pub const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";

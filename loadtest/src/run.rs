@@ -10,15 +10,15 @@ use hdrhistogram::Histogram;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::content::{ContentGenerator, SeededRng};
-use crate::figures::{Errors, Latency, ResourceUsage, RunResults, histogram, record_latency};
+use crate::results::{Errors, Latency, ResourceUsage, RunResults, histogram, record_latency};
 use crate::grpc::{self, CallError};
-use crate::grpc_work::{ExpectedResponse, GrpcConnection};
+use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
 use crate::http::{Connection, ExchangeError, encode_form, push_pair, write_form, write_request};
 use crate::metrics::fetch_metric;
-use crate::naming::work::{self as naming, NamingClientState};
+use crate::naming::workload::{self as naming, NamingClientState};
 use crate::procfs;
-use crate::stored::{publish_all, read_back};
-pub use crate::work::{VerificationLevel, Workload};
+use crate::stored_configs::{publish_all, read_back};
+pub use crate::workload::{VerificationLevel, Workload};
 
 /// Path of config publish and get on every Nacos-compatible server.
 pub const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";

@@ -78,7 +78,7 @@ pub(crate) struct Core {
     /// Set while the driver is creating a snapshot.
     pub(crate) pending_snapshot: Option<PendingSnapshot>,
     /// The snapshot being received or installed.
-    pub(crate) receiving: Option<crate::receive::IncomingSnapshot>,
+    pub(crate) receiving: Option<crate::snapshot_receive::IncomingSnapshot>,
     /// A pending log compaction, waiting for the checksum of the last compacted entry to be read from disk.
     pub(crate) pending_compaction: Option<(LoadId, EntryId)>,
 

@@ -26,7 +26,7 @@
 //!
 //! | field | action | response |
 //! |---|---|---|
-//! | `send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
+//! | `snapshot_send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
 //! | `persist` | write in token order, never skipping one; several may share one sync. Then send `then_send` | [`Input::Persisted`] |
 //! | `load` | read from disk, in any order, on any thread | [`Input::Loaded`], always exactly one |
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
@@ -133,7 +133,7 @@
 //! | commit rule | `leader` | paper §5.4.2 |
 //! | membership, learners | `membership`, `leader`, `quorum` | thesis §4.1-4.3 |
 //! | transfer | `transfer` | thesis §3.10 |
-//! | snapshots, compaction | `send`, `receive`, `log` | paper §7; thesis §5 |
+//! | snapshots, compaction | `snapshot_send`, `snapshot_receive`, `log` | paper §7; thesis §5 |
 //! | silent data loss | `suspicion`, `conflict` | this crate |
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
 //! | tick coalescing | `idle` | this crate |
@@ -164,11 +164,11 @@ mod node;
 mod progress;
 mod quorum;
 mod read;
-mod receive;
+mod snapshot_receive;
 mod recovered;
 mod replication;
 mod role;
-mod send;
+mod snapshot_send;
 mod status;
 mod suspicion;
 mod transfer;

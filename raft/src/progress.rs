@@ -2,7 +2,7 @@
 
 use crate::inflight::Inflight;
 use crate::message::Sender;
-use crate::send::OutgoingSnapshot;
+use crate::snapshot_send::OutgoingSnapshot;
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId};
 
 /// Replication state of a peer.

@@ -11,7 +11,7 @@ use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Append, Body, HeartbeatReply};
 use crate::progress::{Progress, ReplicationMode};
-use crate::send::OutgoingSnapshot;
+use crate::snapshot_send::OutgoingSnapshot;
 use crate::types::{DiskSpaceLevel, EntryId, Index, LoadId, NodeId};
 
 /// Maximum size of the entries in an append to a member whose disk is nearly full; the member enforces it as well.

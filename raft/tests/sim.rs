@@ -19,11 +19,11 @@ mod sim {
     pub(crate) mod bug;
     pub(crate) mod counters;
     pub(crate) mod disk;
-    mod drive;
+    mod driver;
     mod faults;
     mod heal;
     pub(crate) mod invariants;
-    mod machine;
+    mod state_machine;
     mod network;
     mod node;
     mod oracle;

@@ -16,7 +16,7 @@ use super::guard;
 use crate::service::clients::admission::{
     AdmissionPermit, Client, ConnectionSlot, ExemptRequest, PendingRequest, Request,
 };
-use crate::service::clients::busiest::ClientCounterKey;
+use crate::service::clients::request_stats::ClientCounterKey;
 use engine::error::{Error, Result};
 use engine::metrics::GrpcMetrics;
 

@@ -24,7 +24,7 @@ use crate::service::access::{ApiArea, Identity};
 use crate::service::base::caller::{Authorization, RequestInfo};
 use crate::service::clients::Clients;
 use crate::service::clients::admission::{ConnectionSlot, RESPONSE_BYTES_PER_COST_UNIT};
-use crate::service::clients::busiest::CountedRequest;
+use crate::service::clients::request_stats::CountedRequest;
 use crate::service::{Caller, Services};
 use domain::access::{Kind, VisibilityFilter};
 use domain::model::NamespaceId;

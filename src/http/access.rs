@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::dialect::Dialect;
 use super::handler_output::HandlerOutput;
-use super::pages::{PageJson, parse_page};
+use super::pagination::{PageJson, parse_page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT};
 use super::routes::{Call, Route, rows};
 use super::{cookie, guard};

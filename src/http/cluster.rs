@@ -4,7 +4,7 @@ mod health;
 mod loader;
 mod maintenance;
 mod nodes;
-pub(super) mod operation;
+pub(super) mod monitoring;
 mod server_list;
 
 use super::routes::Route;
@@ -14,7 +14,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     health::ROWS,
     loader::ROWS,
     nodes::ROWS,
-    operation::ROWS,
+    monitoring::ROWS,
     server_list::ROWS,
     maintenance::ROWS,
 ];

@@ -13,7 +13,7 @@ mod follow;
 mod imports;
 mod keys;
 mod limits;
-mod lost;
+mod lost_services;
 mod maintenance;
 mod namespaces;
 #[cfg(feature = "openapi")]
@@ -36,7 +36,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     preview::ROWS,
     imports::ROWS,
     limits::ROWS,
-    lost::ROWS,
+    lost_services::ROWS,
     maintenance::ROWS,
     namespaces::ROWS,
     dependencies::ROWS,

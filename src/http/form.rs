@@ -72,7 +72,7 @@ pub(super) struct Params<'a> {
     files: Vec<Cow<'a, str>>,
     /// Records the names that a handler reads, which a test compares with docs/openapi.json.
     #[cfg(feature = "openapi")]
-    pub(super) recorder: super::recorder::ParameterRecorder,
+    pub(super) recorder: super::param_recorder::ParameterRecorder,
 }
 
 impl<'a> Params<'a> {

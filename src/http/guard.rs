@@ -22,7 +22,7 @@ use crate::service::access::{
     self as service, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity,
 };
 use crate::service::base::caller::{Authorization, Caller, RequestInfo};
-use crate::service::base::routing::ReleaseOptions;
+use crate::service::base::release_options::ReleaseOptions;
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::error::Result;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::content::AdaptiveBodyWriter;
+use super::response_body::AdaptiveBodyWriter;
 use super::dialect::Dialect;
 use super::reply::{self, Reply};
 use crate::service::Services;

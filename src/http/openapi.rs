@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
-use super::recorder::ParameterRecorder;
+use super::param_recorder::ParameterRecorder;
 use super::reply::CodedJson;
 use super::routes::{Call, Route, Verb};
 

@@ -3,7 +3,7 @@
 
 use super::routes::Call;
 use crate::service::Caller;
-use crate::service::base::routing::{MultiPartRelease, ProposalOptions};
+use crate::service::base::release_options::{MultiPartRelease, ProposalOptions};
 use engine::error::{Error, Result};
 
 impl Call<'_> {

@@ -9,7 +9,7 @@ use http::{HeaderMap, Response, StatusCode};
 use http_body_util::Full;
 use serde::{Serialize, Serializer};
 
-use super::content::{Content, ChunkWriter};
+use super::response_body::{Content, ChunkWriter};
 use crate::api_code::truncate_input;
 
 /// A response that has not been sent yet.

@@ -12,7 +12,7 @@ use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
 use crate::service::base::caller::Authorization;
-use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use engine::error::Result;
 
 /// An entry in the HTTP routing table.

@@ -11,9 +11,9 @@ pub mod audit;
 pub mod bugs;
 pub mod cluster_wide;
 pub mod connection_credentials;
-pub mod effective;
+pub mod effective_permissions;
 pub mod external_accounts;
-mod failures;
+mod login_limiter;
 mod local_commands;
 mod local_tokens;
 pub mod logins;
@@ -32,9 +32,9 @@ use std::time::Duration;
 
 pub use crate::service::base::caller::{ApiArea, Identity};
 use crate::service::base::caller::{Authorization, LoginRequirement};
-use crate::service::base::freshness::ReadIndexBatcher;
+use crate::service::base::read_index::ReadIndexBatcher;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::dependencies::SharedDependencies;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
@@ -43,7 +43,7 @@ use domain::access::{
 use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::settings::{self, Guarded};
-use failures::LoginFailureLimiter;
+use login_limiter::LoginFailureLimiter;
 use logins::LoginHistory;
 use passwords::PasswordVerifier;
 pub use permissions::CallerPermissions;

@@ -34,7 +34,7 @@ pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::resources::{AiResourceIndex, AiResources};
 pub use self::store::{AiStore, parse_namespace};
 use super::base::readiness::Readiness;
-use super::base::shared::SharedDependencies;
+use super::base::dependencies::SharedDependencies;
 use domain::ai::Object;
 use engine::error::{Error, Result};
 

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::access::tokens::constant_time_eq;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::shared::SharedDependencies;
+use super::base::dependencies::SharedDependencies;
 use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;

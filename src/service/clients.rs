@@ -3,8 +3,8 @@
 //! well.
 
 pub mod admission;
-pub mod busiest;
-pub mod expensive;
+pub mod request_stats;
+pub mod expensive_reads;
 pub mod limits;
 pub mod pressure;
 pub mod processes;
@@ -19,15 +19,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::admission::Admission;
-use self::busiest::ClientRequestStats;
-use self::expensive::ExpensiveReadLimiter;
+use self::request_stats::ClientRequestStats;
+use self::expensive_reads::ExpensiveReadLimiter;
 use self::limits::Limits;
 use self::processes::ClientProcess;
 use self::recent_disconnects::RecentDisconnects;
 use super::base::bugs;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::shared::SharedDependencies;
+use super::base::dependencies::SharedDependencies;
 use super::metrics::Metrics;
 pub use super::peer_queries::ClientMetricsRequest;
 use super::peer_queries::{PeerQuerier, PeerQuery};

@@ -23,7 +23,7 @@ use self::trends::Trends;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::base::readiness::Readiness;
-use super::base::shared::SharedDependencies;
+use super::base::dependencies::SharedDependencies;
 use super::clients::Clients;
 use super::metrics::Metrics;
 use super::peer_queries::PeerQuerier;

@@ -66,7 +66,7 @@ use super::base::failure_log::FailureLog;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::shared::SharedDependencies;
+use super::base::dependencies::SharedDependencies;
 use crate::service::base::caller::Caller;
 pub use domain::follow::{Side, SyncPhase, SyncTask};
 use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};

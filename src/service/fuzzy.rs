@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::base::freshness::ReadPoint;
+use super::base::read_index::ReadPoint;
 use super::config::listen::ConfigStateSource as _;
 use super::services::Services;
 use domain::access::VisibilityFilter;

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::base::log::ReplicatedLog;
 use super::base::outcome::unexpected_outcome_error;
-use super::base::shared::SharedDependencies;
+use super::base::dependencies::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
 use domain::state::{Command, Event, Feature, Outcome, Reader};

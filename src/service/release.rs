@@ -6,26 +6,26 @@
 //! | plan | a service turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
 //! | check | validates the size, the owner of the namespace, and the syntax of the contents |
-//! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::routing::ReleaseOptions) |
+//! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::release_options::ReleaseOptions) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
-mod value;
+mod model;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use self::value::ReleaseEntryKind;
-pub use self::value::{Publication, Release};
+use self::model::ReleaseEntryKind;
+pub use self::model::{Publication, Release};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::log::ReplicatedLog;
 use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::routing::ProposalOptions;
-use super::base::shared::SharedDependencies;
+use super::base::release_options::ProposalOptions;
+use super::base::dependencies::SharedDependencies;
 use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};

@@ -18,7 +18,7 @@ use fjall::CompressionType;
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
 use crate::finding::RecoveryFinding;
-use crate::internals::{self, Tree};
+use crate::fjall_internals::{self, Tree};
 use crate::journal::{self, DatabaseKind};
 use crate::platform;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
@@ -242,7 +242,7 @@ pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<()
 /// Without a worker, the caller must flush and merge.
 pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
     let open = AssertUnwindSafe(|| {
-        internals::builder(dir, has_worker)
+        fjall_internals::builder(dir, has_worker)
             .journal_compression(CompressionType::None)
             .max_journaling_size(JOURNAL_BYTES_MAX)
             .cache_size(cache_bytes)

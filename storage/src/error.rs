@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Term};
 
-use crate::cause::{self, DatabaseError};
+use crate::error_hints::{self, DatabaseError};
 use crate::codec::CodecError;
 use crate::space::{InsufficientSpace, is_disk_full_error};
 
@@ -39,7 +39,7 @@ pub enum StorageError {
         source: DatabaseError,
     },
     /// A file could not be read, written, synced or renamed.
-    #[error("{what} {path}: {source}; {}, then restart", cause::os_error_remedy(.source))]
+    #[error("{what} {path}: {source}; {}, then restart", error_hints::os_error_remedy(.source))]
     File {
         /// The operation that failed.
         what: &'static str,
@@ -102,7 +102,7 @@ pub enum OpenError {
         pid: String,
     },
     /// The data directory cannot be created, read or written.
-    #[error("{what} {path}: {source}; {}", cause::os_error_remedy(.source))]
+    #[error("{what} {path}: {source}; {}", error_hints::os_error_remedy(.source))]
     Io {
         /// The operation that failed.
         what: &'static str,

@@ -52,7 +52,7 @@
 mod acknowledgements;
 pub mod backup;
 mod ballast;
-mod cause;
+mod error_hints;
 mod changes;
 pub mod codec;
 mod data_dir;
@@ -65,7 +65,7 @@ mod frames;
 mod hard_state;
 mod incremental_sync;
 mod install;
-mod internals;
+mod fjall_internals;
 pub mod journal;
 mod log;
 pub mod mark;
@@ -88,7 +88,7 @@ mod writer;
 use std::fmt;
 use std::str::FromStr;
 
-pub use cause::DatabaseError;
+pub use error_hints::DatabaseError;
 pub use data_dir::{DataDir, InitStage};
 pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_file_atomically};
 pub use error::{OpenError, ReadError, StorageError};

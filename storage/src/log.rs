@@ -24,7 +24,7 @@ use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
-use crate::internals::{self, Tree};
+use crate::fjall_internals::{self, Tree};
 use crate::{codec, database, journal};
 pub(crate) use chain::LogScan;
 
@@ -178,7 +178,7 @@ impl Wal {
 
     /// Size of the memtables, which are written to tables before their journal is deleted.
     pub(crate) fn pending_bytes(&self) -> u64 {
-        let bytes = self.with_keyspaces(|open| Ok(internals::memtables_bytes(&open.db)));
+        let bytes = self.with_keyspaces(|open| Ok(fjall_internals::memtables_bytes(&open.db)));
         bytes.unwrap_or(0)
     }
 

@@ -47,7 +47,7 @@ use crate::database;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
-use crate::internals::{self, RUNS_LISTED_MAX, Tree};
+use crate::fjall_internals::{self, RUNS_LISTED_MAX, Tree};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
 use crate::merge::{BlockedMerge, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::space::{DiskBudget, InsufficientSpace};
@@ -240,7 +240,7 @@ impl Store {
     pub(crate) fn new(tree: Tree, applied: LogBase, context: &TablesContext) -> Store {
         // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
         // table. After a failed sync of the previous process, syncing the journal would prove nothing.
-        let has_journal_rows = internals::memtables_bytes(&tree.db) > 0;
+        let has_journal_rows = fjall_internals::memtables_bytes(&tree.db) > 0;
         Store {
             tree,
             dir: context.paths.state_dir(),

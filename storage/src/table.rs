@@ -21,7 +21,7 @@ use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
 use crate::hard_state::{append_crc, decode_log_base, encode_log_base, verify_and_strip_crc};
-use crate::internals::Tree;
+use crate::fjall_internals::Tree;
 use crate::space::DiskBudget;
 use crate::store::{BufferedView, RunningStore, Store};
 use crate::verify::Verifier;

@@ -4,7 +4,7 @@
 //! `tests/fixtures`.
 
 mod samples;
-mod site;
+mod sample_server;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -20,7 +20,7 @@ use support::accounts::{assert_matches_fixture, create_user};
 use support::wait::wait_until;
 
 use samples::{ExistenceCheck, sample};
-use site::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
+use sample_server::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
 
 const SOURCE_NAMESPACE: &str = "source";
 

@@ -3,7 +3,7 @@
 //! `rnacos::http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
 
 mod checked_api;
-mod described;
+mod operations;
 mod responses;
 mod schemas;
 
@@ -256,7 +256,7 @@ fn describe_operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) 
         route.path
     );
     let mut operation = match own {
-        Some(own) => described::render_operation(route, own, schemas),
+        Some(own) => operations::render_operation(route, own, schemas),
         None => recorded_operation(route, exchanges),
     };
     let variables = path_template(route.path).1.into_iter();

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use support::accounts::{assert_matches_fixture, create_user, token};
-use support::directory::MockDirectory;
+use support::mock_ldap::MockDirectory;
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 

@@ -8,14 +8,14 @@
 //! `REPLAY=v1.config cargo test --test server conformance -- --nocapture` prints the strict differences of a group.
 
 mod diff;
-mod known;
-mod newest;
+mod known_differences;
+mod latest_nacos;
 mod replay;
 
 use serde_json::Value;
 
 use self::diff::{RecordedResponse, Strictness, diff};
-use self::known::{ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS};
+use self::known_differences::{ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS};
 use self::replay::{Case, ReplayPass};
 
 /// Recorded requests with their responses.
@@ -94,7 +94,7 @@ async fn v3_responses_match_newer_nacos_versions() {
         let node = Node::start(&auth_settings(is_guarded)).await;
         let mut pass = ReplayPass::new(node.server.http_address(), "/nacos", "newest");
         pass.wait_for_login("nacos", "nacos").await;
-        let found = newest::collect_differences(list, &mut pass).await;
+        let found = latest_nacos::collect_differences(list, &mut pass).await;
         assert!(found.is_empty(), "{}", found.join("\n"));
         node.stop().await;
     }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{PASSWORD, admin_token, login_form, post, token};
-use support::directory::{self, BASE_DN, MockDirectory, MockEntry};
+use support::mock_ldap::{self, BASE_DN, MockDirectory, MockEntry};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 
@@ -36,8 +36,8 @@ pub(crate) async fn server_with_settings(directory: &MockDirectory, more: &[(&st
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "50"),
         ("RNACOS_LDAP_URL", url.as_str()),
-        ("RNACOS_LDAP_BIND_DN", directory::BIND_DN),
-        ("RNACOS_LDAP_BIND_PASSWORD", directory::PASSWORD),
+        ("RNACOS_LDAP_BIND_DN", mock_ldap::BIND_DN),
+        ("RNACOS_LDAP_BIND_PASSWORD", mock_ldap::PASSWORD),
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops;shop=shop"),
@@ -315,8 +315,8 @@ async fn first_administrator_must_be_local() {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
-        ("RNACOS_LDAP_BIND_DN", directory::BIND_DN),
-        ("RNACOS_LDAP_BIND_PASSWORD", directory::PASSWORD),
+        ("RNACOS_LDAP_BIND_DN", mock_ldap::BIND_DN),
+        ("RNACOS_LDAP_BIND_PASSWORD", mock_ldap::PASSWORD),
         ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops"),

@@ -1,9 +1,9 @@
 //! Long polls with real sockets: what ends them, what they report, and what happens to them if the client, the server
 //! or the leader stops.
 
-mod polls;
+mod helpers;
 
-use self::polls::{
+use self::helpers::{
     CONFIGS_PATH, LISTENER_PATH, Link, Node, poll_form, listening_entry, namespaced_listening_entry,
 };
 use support::wait::wait_until;

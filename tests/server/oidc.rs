@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{PASSWORD, admin_token, create_user, login_form, post, token};
 use support::grpc_node::Client;
-use support::provider::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::{HttpResponse, TestServer};
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use engine::clock;
 use support::accounts::{create_user, token};
-use support::directory::MockDirectory;
+use support::mock_ldap::MockDirectory;
 use support::test_server::TestServer;
 
 const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";

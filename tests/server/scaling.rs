@@ -8,7 +8,7 @@ mod console;
 mod divergence;
 mod naming;
 mod operators;
-mod reading;
+mod isolated_reads;
 mod server_list;
 mod starting;
 mod writers;

@@ -10,7 +10,7 @@ pub(crate) mod follow;
 pub(crate) mod import;
 pub(crate) mod limit;
 pub(crate) mod naming;
-pub(crate) mod route;
+pub(crate) mod release_options;
 pub(crate) mod server;
 pub(crate) mod summary;
 #[cfg(test)]
@@ -40,7 +40,7 @@ use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
 use self::server::ConnectionArgs;
 use self::webhook::WebhookCommand;
 use crate::profile;
-use crate::selection::ServerSelection;
+use crate::server_selection::ServerSelection;
 use engine::settings::{self, LoadedSettings, Mistakes, SETTINGS, Setting, parse_interval};
 
 /// The command-line arguments, other than the settings.

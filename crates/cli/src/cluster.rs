@@ -6,7 +6,7 @@ mod advice;
 mod report;
 mod rpc;
 mod status_error;
-mod steps;
+mod membership;
 
 use serde::Serialize;
 
@@ -64,11 +64,11 @@ pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<Clu
         ClusterAction::Status => Ok(ClusterOutcome::View(Box::new(
             report::collect_view(&operator).await?,
         ))),
-        ClusterAction::Add { id, address } => steps::add(&operator, *id, address)
+        ClusterAction::Add { id, address } => membership::add(&operator, *id, address)
             .await
             .map(ClusterOutcome::Done),
-        ClusterAction::Remove { id } => steps::remove(&operator, *id).await.map(ClusterOutcome::Done),
-        ClusterAction::Transfer { id } => steps::transfer(&operator, *id).await.map(ClusterOutcome::Done),
+        ClusterAction::Remove { id } => membership::remove(&operator, *id).await.map(ClusterOutcome::Done),
+        ClusterAction::Transfer { id } => membership::transfer(&operator, *id).await.map(ClusterOutcome::Done),
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::arguments::server::ConnectionArgs;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::warn;
-use crate::selection::connect_address;
+use crate::server_selection::connect_address;
 use crate::{Failure, profile, users};
 use client::{Client, Credentials, ReadConsistency, TlsFiles, Transport};
 use domain::model::address;

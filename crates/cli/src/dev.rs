@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use crate::arguments::HealthCommand;
 use crate::arguments::dev::DevCommand;
 use crate::arguments::server::ConnectionArgs;
-use crate::selection::ServerSelection;
+use crate::server_selection::ServerSelection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;

@@ -1,7 +1,7 @@
 //! `rnacos export …`: exports the data of an rnacos server to a file or to another registry.
 
 mod accounts;
-mod contents;
+mod backup_items;
 mod instances;
 mod remote_only;
 mod resources;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::arguments::HealthCommand;
-use crate::selection::ServerSelection;
+use crate::server_selection::ServerSelection;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;

@@ -15,7 +15,7 @@ mod renewal;
 mod resource;
 mod secrets;
 mod token;
-mod visible;
+mod visibility;
 
 pub use api_token::{ApiToken, TokenHash, new_token, token_name_from_user_name as token_name_of};
 pub use denied::AccessDenied;
@@ -30,4 +30,4 @@ pub use renewal::{ConsoleSessionClaims, RevokedSessions};
 pub use resource::{Action, Actions, Kind, Resource};
 pub use secrets::{CONFIGURED_SECRETS_MAX, FormerSecret, SECRET_LENGTH_MAX, SecretsChange, TokenSecrets};
 pub use token::{Claims, KeyError, TokenError, TokenKeys, encode_base64};
-pub use visible::VisibilityFilter;
+pub use visibility::VisibilityFilter;

@@ -23,13 +23,13 @@
 
 mod message;
 mod protocol;
-mod responsible;
+mod responsible_node;
 
 pub use message::{IncompleteData, Message, OriginDigest};
 pub use protocol::{
     CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage,
 };
-pub use responsible::responsible_member;
+pub use responsible_node::responsible_member;
 
 #[cfg(test)]
 mod tests;

@@ -4,7 +4,7 @@
 //! | Module | Responsibility |
 //! |---|---|
 //! | `three_way` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
-//! | `base` | matching a stored sync base to a registry; also used by import and export |
+//! | `sync_base` | matching a stored sync base to a registry; also used by import and export |
 //! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
 //! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
@@ -14,7 +14,7 @@
 //! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
 //! | `consistency` | verifying that consumers get the same instances on both sides |
 //! | `new_names` | finding new names in a long list with few reads |
-//! | `pauses` | the delay between two comparisons |
+//! | `poll_interval` | the delay between two comparisons |
 //! | `task` | the sync task and its records in the replicated state |
 //!
 //! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *copy* is an
@@ -25,13 +25,13 @@
 //! without a complete list, so an unresponsive server never causes a removal.
 
 mod address;
-mod base;
+mod sync_base;
 mod consistency;
 mod dubbo_mapping;
 mod instance_merge;
 mod local_copies;
 mod new_names;
-mod pauses;
+mod poll_interval;
 mod persistent;
 mod plan;
 mod remote_copies;
@@ -45,11 +45,11 @@ pub use address::{
     AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
     reason_without_credentials,
 };
-pub use base::{RegistryId, SyncBaseEntry, matching_registries};
+pub use sync_base::{RegistryId, SyncBaseEntry, matching_registries};
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
 pub use new_names::NewNameSearch;
-pub use pauses::pause_after_comparison;
+pub use poll_interval::pause_after_comparison;
 pub use plan::{
     InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
     WriteOperation, WriteTarget, instance_md5,

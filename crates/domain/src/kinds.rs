@@ -4,7 +4,7 @@
 //! kinds. Each property is an exhaustive `match`, so a new kind does not compile until all its properties are defined.
 
 mod action;
-mod copying;
+mod copy_policy;
 pub mod document;
 mod manual;
 mod subject;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use storage::Table;
 
 pub use action::Action;
-pub use copying::{CopyOperation, CopyPolicy, ObjectReferences};
+pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
 pub use manual::{kinds_markdown, limits_markdown};
 pub use subject::AuditSubject;
 

@@ -27,9 +27,9 @@ mod grpc_deregister;
 mod health;
 mod instance;
 mod memory;
-mod overlay;
-mod own;
-mod own_keys;
+mod operator_settings;
+mod local_records;
+mod local_record_keys;
 mod publishers;
 mod reconnecting;
 mod record;
@@ -39,9 +39,9 @@ mod replicated;
 mod service;
 mod service_table;
 mod stamp;
-mod synced;
+mod synced_instances;
 mod view;
-mod wheel;
+mod timer_wheel;
 
 pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
 pub use changes::{BUCKET_COUNT, Digest, bucket_index};
@@ -53,7 +53,7 @@ pub use health::HealthDetails;
 pub use instance::{
     DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
 };
-pub use overlay::{
+pub use operator_settings::{
     ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
 };
 pub use publishers::Publisher;
@@ -63,9 +63,9 @@ pub use replica::{Batch, BatchRejected, Delta, DropProgress};
 pub use replicated::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
 pub use stamp::{Clocks, LogicalTimes, Stamp, StampClock};
-pub use synced::LocalInstances;
+pub use synced_instances::LocalInstances;
 #[cfg(test)]
-pub(crate) use synced::merge_with_synced_instance;
+pub(crate) use synced_instances::merge_with_synced_instance;
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

@@ -10,7 +10,7 @@
 mod approval;
 mod attributes;
 mod index;
-mod proposed;
+mod changes;
 pub mod resource;
 pub mod review;
 mod rules;
@@ -26,7 +26,7 @@ pub use index::{
     FINISHED_PROPOSALS_MAX, OPEN_PROPOSALS_MAX, OPEN_PROPOSALS_PER_AUTHOR_MAX, ProposalIndex,
     RETAINED_BYTES_MAX, RETAINED_BYTES_PER_AUTHOR_MAX,
 };
-pub use proposed::{ProposedChange, PublishedVersion};
+pub use changes::{ProposedChange, PublishedVersion};
 pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
 
 /// Maximum number of comments on a proposal.

@@ -40,7 +40,7 @@ mod digest;
 mod digest_history;
 mod event;
 mod feature;
-mod heads;
+mod history_heads;
 mod outcome;
 mod reader;
 mod rows;
@@ -71,7 +71,7 @@ use crate::model::NamespaceId;
 use crate::proposal::{ProposalIndex, Rules};
 use audit::AuditLogState;
 use dedup::Sessions;
-use heads::OrphanedHistories;
+use history_heads::OrphanedHistories;
 use reader::InMemoryState;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].

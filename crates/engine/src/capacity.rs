@@ -7,12 +7,12 @@
 //! This module only computes the limits. The owner of each resource queries its limit and rejects requests that exceed
 //! it. Nothing that was already accepted is dropped when a limit decreases.
 
-mod machine;
+mod memory_limit;
 mod usage;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-pub use machine::memory_bytes;
+pub use memory_limit::memory_bytes;
 pub use usage::{LimitUsage, failover_capacity_notice};
 
 /// Baseline memory usage of a node without clients or configs, including its caches and queues.

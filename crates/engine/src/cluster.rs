@@ -34,7 +34,7 @@ mod client;
 mod dial;
 mod dial_hints;
 mod divergence;
-mod failures;
+mod log_limiter;
 mod handshake;
 mod identity;
 mod lane;
@@ -61,7 +61,7 @@ pub use calls::{
 };
 pub use dial::{Credentials, DialError};
 pub use divergence::Divergence;
-pub use failures::FailureLogLimiter;
+pub use log_limiter::FailureLogLimiter;
 pub use handshake::HandshakeError;
 pub use lane::MessageClass;
 pub use limits::{

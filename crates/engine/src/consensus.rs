@@ -1,7 +1,7 @@
 //! Runs the raft core. One task owns the core (`node`); one thread each owns the state machine (`applier`) and the
 //! log (in `storage`); another thread reads old entries from the disk (`loader`).
 //!
-//! A leader batches writes into rounds (`rounds`). A write that arrives when no others are in flight is proposed
+//! A leader batches writes into rounds (`batching`). A write that arrives when no others are in flight is proposed
 //! immediately.
 //!
 //! To this module a command is opaque bytes with an operation ID. Only `state` interprets commands.
@@ -11,9 +11,9 @@ mod handle;
 mod loader;
 mod node;
 mod pending;
-mod ports;
+mod transport;
 mod queues;
-mod rounds;
+mod batching;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -21,6 +21,6 @@ mod ticks;
 
 pub use handle::{Handle, ProposeError, ReadError};
 pub use node::{Node, NodeParts};
-pub use ports::Transport;
+pub use transport::Transport;
 pub use queues::{Inbox, QueueLengths};
 pub use status::{Counts, NodeStatus};

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! **The lock is shared by all clients, so no code may block while holding it.** A single operation takes microseconds.
-//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`reading`)
+//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`responses`)
 //! and then cached for all readers (`response_cache`).
 //!
 //! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
@@ -24,11 +24,11 @@
 //! among several records of an instance (`naming`).
 
 pub mod forward;
-mod last_known;
+mod record_file;
 mod network;
 mod node;
 mod oversized;
-mod reading;
+mod responses;
 mod response_cache;
 mod rows;
 mod watermark;

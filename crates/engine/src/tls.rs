@@ -9,7 +9,7 @@
 //!
 //! All files are read by [`Reloadable`], which keeps the previous value while new files are invalid.
 
-mod pair;
+mod key_pair;
 pub mod peer;
 mod reloadable;
 mod saved_copies;
@@ -29,7 +29,7 @@ use tokio_rustls::rustls::{self, ServerConfig};
 use tokio_rustls::server::TlsStream;
 use tracing::error;
 
-pub use self::pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
+pub use self::key_pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
 use self::peer::AnyClientCertificate;
 pub use self::reloadable::Reloadable;
 use crate::clock;

@@ -8,7 +8,7 @@
 
 #![deny(clippy::unwrap_used, clippy::indexing_slicing)]
 
-mod budget;
+mod rate_limit;
 mod question;
 mod reply;
 mod srv;
@@ -19,7 +19,7 @@ use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::{DNSClass, RecordType};
 use rand::seq::{SliceRandom as _, index};
 
-pub use self::budget::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
+pub use self::rate_limit::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
 use self::question::Question;
 use self::reply::Reply;
 use crate::metrics::DnsOutcome as Outcome;

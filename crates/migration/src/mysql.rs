@@ -4,14 +4,14 @@
 
 mod configs;
 mod rows;
-mod zone;
+mod time_zone;
 
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Opts, OptsBuilder, Row};
 use tokio::sync::mpsc::Sender;
 
 use self::rows::{config_attributes, config_content, is_enabled, parse_gray_rule, string_column};
-pub use self::zone::Zone;
+pub use self::time_zone::Zone;
 use crate::item::{
     Config, GrayVersionItem, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
     default_as_empty, default_as_public,

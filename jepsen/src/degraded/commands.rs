@@ -15,7 +15,7 @@ use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
 use super::ledger::{Item, to_write_outcome};
 use super::session::Session;
 use super::testbed::Testbed;
-use super::trial::{Target, Trial};
+use super::runner::{Target, Trial};
 use crate::api::GROUP;
 
 /// The namespace from which configs are promoted.

@@ -7,7 +7,7 @@ use super::condition::ReplicaState;
 use super::ledger::Item;
 use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
-use super::trial::{Target, Trial};
+use super::runner::{Target, Trial};
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] under the condition.

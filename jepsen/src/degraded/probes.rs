@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Condition;
 use super::condition::ReplicaState;
 use super::testbed::Testbed;
-use super::trial::{Target, Trial};
+use super::runner::{Target, Trial};
 use crate::api::Client;
 use crate::node::NodeSpec;
 

@@ -8,7 +8,7 @@ use super::http::NEW_CONTENT;
 use super::ledger::Item;
 use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;
-use super::trial::Trial;
+use super::runner::Trial;
 use crate::api::Outcome;
 
 pub(super) const USER: &str = "bob";

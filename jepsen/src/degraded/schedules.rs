@@ -11,7 +11,7 @@ use serde_json::json;
 use super::http::{NEW_CONTENT, OLD_CONTENT};
 use super::session::{Session, retry};
 use super::testbed::{Template, Testbed};
-use super::trial::AVAILABILITY_TIMEOUT;
+use super::runner::AVAILABILITY_TIMEOUT;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// Configs with a scheduled release: one is due during the condition, the other after the trial.

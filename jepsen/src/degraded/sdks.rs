@@ -11,7 +11,7 @@ use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, O
 use super::ledger::{Item, to_write_outcome};
 use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;
-use super::trial::{AVAILABILITY_TIMEOUT, Target, Trial};
+use super::runner::{AVAILABILITY_TIMEOUT, Target, Trial};
 use super::{Plan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, SdkProcess};

@@ -14,7 +14,7 @@ use jepsen::chaos::ChaosTimeouts;
 use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::PartitionMethod;
 use jepsen::verdict::{Report, Verdict};
-use jepsen::{announcement, chaos, first_starts, kill_all, leader_kill, pause_leader, upgrade};
+use jepsen::{three_node_example, chaos, first_starts, kill_all, leader_kill, pause_leader, upgrade};
 use loadtest::process::ScratchDir;
 use loadtest::run::{Plan, VerificationLevel, Workload};
 
@@ -118,7 +118,7 @@ async fn correct_server_passes_all_scenarios() {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let right = mock_binary_path(&scratch, "right");
     let below = |name: &str| ScratchDir::new(Some(&scratch.path().join(name)), "run").expect("scratch");
-    let report = announcement::run(&right, &below("announcement"), false)
+    let report = three_node_example::run(&right, &below("announcement"), false)
         .await
         .expect("carried out");
     assert_verdict(&report, Verdict::Passed, "announcement");
@@ -234,7 +234,7 @@ const WARM_UP: Duration = Duration::from_millis(100);
 /// Duration of the measurement.
 const MEASUREMENT_DURATION: Duration = Duration::from_millis(700);
 
-async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::figures::RunResults {
+async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::results::RunResults {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let port = loadtest::ports::free_port_pairs(1).expect("ports")[0];
     let spec = jepsen::node::NodeSpec::standalone(

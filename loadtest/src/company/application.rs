@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::lists::{SERVICE_SIZE, ServiceView};
 use crate::content::SeededRng;
-use crate::figures::{histogram, record_latency};
+use crate::results::{histogram, record_latency};
 use crate::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
 use crate::lock_ignoring_poison;
 use crate::naming::fanout::{CHANGE_METADATA_KEY, register};

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 pub use super::ledger::ListStats;
 use super::ledger::{LivenessTracker, RegistrySide};
 use super::service_name;
-use super::sides::{GROUP, RegistryClient, ServerBinary};
+use super::servers::{GROUP, RegistryClient, ServerBinary};
 use crate::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
 use crate::metrics::metrics_text;
 use crate::naming::InstanceList;

@@ -13,7 +13,7 @@ use crate::content::{ContentGenerator, SeededRng};
 use crate::http::{Connection, encode_form, write_request};
 use crate::procfs;
 use crate::run::{CONFIGS_PATH, GROUP, Plan, REQUEST_TIMEOUT, data_id, resolve_addresses};
-use crate::stored::publish;
+use crate::stored_configs::publish;
 
 /// Number of extra configs that the readiness probe has published.
 const PROBE_CONFIGS: u32 = 1;

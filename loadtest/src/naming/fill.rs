@@ -14,13 +14,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::fanout::register;
 use super::heartbeats::HeartbeatClients;
 use super::{InstanceList, list_request};
-use crate::figures::Latency;
+use crate::results::Latency;
 use crate::grpc::{SdkClient, ignore_pushes, wait_until_open};
 use crate::http::Connection;
 use crate::procfs;
 use crate::run::resolve_addresses;
-use crate::sessions::open_many;
-use crate::stored::join_all;
+use crate::idle_connections::open_many;
+use crate::stored_configs::join_all;
 use crate::traffic::Traffic;
 
 /// Maximum time to register all instances.

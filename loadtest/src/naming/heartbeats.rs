@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Registration, heartbeat_code};
 use crate::content::SeededRng;
-use crate::figures::{histogram, record_latency};
+use crate::results::{histogram, record_latency};
 use crate::http::Connection;
 
 /// Interval between two heartbeats of an instance, the same as in SDKs.

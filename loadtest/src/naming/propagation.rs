@@ -19,11 +19,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
 use super::{InstanceList, Registration, instance_number, list_request};
-use crate::figures::{Latency, histogram, record_latency};
+use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
 use crate::http::Connection;
 use crate::run::resolve_addresses;
-use crate::stored::join_all;
+use crate::stored_configs::join_all;
 
 /// Time after which a registration counts as missing on a node.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);

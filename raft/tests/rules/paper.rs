@@ -6,7 +6,7 @@
 
 mod elections;
 mod hazards;
-mod losses;
+mod data_loss;
 mod membership;
 mod replication;
 mod snapshots;

@@ -17,7 +17,7 @@ use raft::{
 };
 
 use super::bug::SimBug;
-use super::machine::{StateMachine, decode_configuration};
+use super::state_machine::{StateMachine, decode_configuration};
 use super::rng::SeededRng;
 
 /// A simulated log: its compaction point and the entries after it.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
 
 use super::invariants::{CheckResult, Violation, acknowledged_writes};
-use super::machine::KEYS_MAX;
+use super::state_machine::KEYS_MAX;
 use super::node::SessionState;
 use super::plan::MICROS_PER_MS;
 use super::world::World;

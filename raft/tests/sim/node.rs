@@ -14,7 +14,7 @@ use super::invariants::configuration_safety::Memberships;
 use super::invariants::linearizable_reads::ClientObservations;
 use super::invariants::monotone_progress::MonotonicCounters;
 use super::invariants::suspects_do_not_count::VoteGrants;
-use super::machine::{Command, OpId, SESSION_WINDOW_SIZE};
+use super::state_machine::{Command, OpId, SESSION_WINDOW_SIZE};
 use super::plan::NODES_MAX;
 
 /// A simulated node.

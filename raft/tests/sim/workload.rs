@@ -5,7 +5,7 @@ use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, Re
 
 use super::bug::SimBug;
 use super::invariants::{CheckResult, is_quorum, linearizable_reads};
-use super::machine::ApplyOutcome;
+use super::state_machine::ApplyOutcome;
 use super::node::{PendingRead, SessionState};
 use super::plan::MICROS_PER_MS;
 use super::world::World;

@@ -14,7 +14,7 @@ use super::invariants::configuration_safety::Memberships;
 use super::invariants::monotone_progress::MonotonicCounters;
 use super::invariants::suspects_do_not_count::VoteGrants;
 use super::invariants::{CheckResult, deferrable_ticks, justified_suspicion};
-use super::machine::{KEYS_MAX, OpId};
+use super::state_machine::{KEYS_MAX, OpId};
 use super::network::Network;
 use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;

@@ -1,7 +1,7 @@
 //! Naming requests over gRPC: registering, querying, subscribing (nacos-protocol.md, "Services over gRPC").
 
 mod client_state;
-mod reading;
+mod service_info;
 
 use proto::nacos::naming::{
     BatchInstanceRequest, BatchInstanceResponse, Instance as Sent, InstanceRequest, InstanceResponse,
@@ -31,7 +31,7 @@ const PAGE_SIZE_MAX: i32 = 500;
 
 /// The handler table entries for naming requests.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
-    ROWS.iter().chain(reading::ROWS)
+    ROWS.iter().chain(service_info::ROWS)
 }
 
 /// Called when a client has connected. Clients that only use configs, according to their labels, are ignored.

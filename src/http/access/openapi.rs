@@ -3,11 +3,11 @@
 use super::AccessTokenJson;
 use super::extensions::{AuthRequirementJson, AuthSwitchJson, CreatedApiTokenJson};
 use crate::http::openapi::{Operation, Parameter, Response, data, json, json_lines, operations, parameters};
-use crate::http::pages::PageJson;
+use crate::http::pagination::PageJson;
 use crate::service::access::api_tokens::ListedApiToken;
 use crate::service::access::audit::{AuditLogRow, AuditPage};
 use crate::service::access::cluster_wide::{ClusterLogins, ClusterUnauthorizedRequests};
-use crate::service::access::effective::EffectivePermissions;
+use crate::service::access::effective_permissions::EffectivePermissions;
 use crate::service::access::external_accounts::UnlinkedAccount;
 use crate::service::access::user_list::ListedUser;
 use crate::service::activity::{ActivityEntry, ActivityPage};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page};
+use crate::http::pagination::{PageJson, parse_page};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::access::accounts::AccessFilter;
 use domain::access::Account;

@@ -5,7 +5,7 @@ use super::request::{
     OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::{self, AgentRelease};
 use domain::model::NamespaceId;

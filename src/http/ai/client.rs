@@ -14,7 +14,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::ai::http_clients::{self, McpEndpointRegistration};
 use crate::service::ai::skills::resource_key;
-use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use domain::ai::resource::{Key, Kind, StoredVersion};
 use engine::error::{Error, Result};
 

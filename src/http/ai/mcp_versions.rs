@@ -9,7 +9,7 @@ use super::mcp::{parse_specification, requested_server, set_shared_field};
 use super::request::twins;
 use super::request::{apply_change, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::ServerJson;
 use crate::service::ai::{McpClientKind, McpRelease, McpReleaseMode};

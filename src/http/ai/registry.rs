@@ -19,7 +19,7 @@ use crate::service::Services;
 use crate::service::ai::skills::resource_key;
 use crate::service::ai::{self, McpClientKind};
 use crate::service::base::caller::Caller;
-use crate::service::clients::expensive::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
+use crate::service::clients::expensive_reads::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
 use domain::access::VisibilityFilter;
 use domain::ai::resource::{Kind, Resource, StoredVersion};
 use domain::ai::{Object, array_field, skill, string_field};

@@ -13,11 +13,11 @@ use super::request::{
     OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai;
 use crate::service::ai::skills::{NewVersion, VersionContent, resource_key};
-use crate::service::clients::expensive::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
+use crate::service::clients::expensive_reads::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
 use crate::service::release::ReleaseResult;
 use domain::access;
 use domain::ai::resource::{Kind, Resource};

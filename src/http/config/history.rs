@@ -10,7 +10,7 @@ use super::attributes::ext_info;
 use crate::http::dialect::Dialect;
 use crate::http::form::{self, NamespaceSpelling, Params};
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
-use crate::http::pages::{PageJson, parse_page};
+use crate::http::pagination::{PageJson, parse_page};
 use crate::http::reply::{self, JSON_UTF8, LazyList, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::RawConfigName;

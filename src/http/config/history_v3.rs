@@ -8,7 +8,7 @@ use super::history::{self, number_param};
 use super::v3::gray_rule_json;
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{parse_page_v3, to_page_json};
+use crate::http::pagination::{parse_page_v3, to_page_json};
 use crate::http::reply::{LazyList, Reply, empty_to_null, with_result_code};
 use crate::http::routes::{Call, Route, rows};
 use domain::config::{ConfigHistoryRow, ConfigId, HistoryId, VersionSelector};

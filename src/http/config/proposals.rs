@@ -9,7 +9,7 @@ use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::base::routing::{ProposalOptions, ProposalRevision};
+use crate::service::base::release_options::{ProposalOptions, ProposalRevision};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};

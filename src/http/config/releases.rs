@@ -9,7 +9,7 @@ use super::atomic_changes::ChangeJson;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::base::routing::{MultiPartRelease, ProposalOptions, ProposalRevision};
+use crate::service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
 use crate::service::release::{Release, ReleaseResult};
 use crate::service::undo::{UndoResult, UndoTarget};
 use domain::model::NamespaceId;

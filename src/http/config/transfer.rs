@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::selection::{self, parse_config_ids};
-use crate::http::content::{Content, ChunkWriter};
+use crate::http::response_body::{Content, ChunkWriter};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;

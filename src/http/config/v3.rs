@@ -14,7 +14,7 @@ use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::pages::{PageJson, parse_page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::reply::Reply;
 use crate::http::reply::{self, TEXT, empty_to_null, with_result_code};
 use crate::http::routes::{Call, Route, rows};

@@ -6,7 +6,7 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Response, StatusCode};
 use serde::Serialize;
 
-use crate::http::content::Content;
+use crate::http::response_body::Content;
 use crate::http::guard;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply, TEXT};

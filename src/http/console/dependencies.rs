@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::cluster::ConnectionJson;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::parse_page_v3;
+use crate::http::pagination::parse_page_v3;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::processes::ClientProcess;
 use crate::service::dependencies::{CallerGroup, ServiceDependencies};

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::environments::{
     ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,

@@ -8,11 +8,11 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
-use super::lost::PageWithLostServices;
+use super::lost_services::PageWithLostServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, InstanceWithHealthJson};
-use crate::http::pages::{PageJson, parse_page_v3, page_range};
+use crate::http::pagination::{PageJson, parse_page_v3, page_range};
 use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;

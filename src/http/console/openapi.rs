@@ -14,7 +14,7 @@ use super::find::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJ
 use super::follow::SyncEndJson;
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::lost::{LossJson, PageWithLostServices};
+use super::lost_services::{LossJson, PageWithLostServices};
 use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
@@ -25,9 +25,9 @@ use crate::http::naming::InstanceWithHealthJson;
 use crate::http::openapi::{
     Encoded, NAMESPACE, Operation, PAGE, Parameter, Response, data, operations, parameters,
 };
-use crate::http::pages::PageJson;
+use crate::http::pagination::PageJson;
 use crate::service::ai::AiSearchHit;
-use crate::service::clients::busiest::ClusterBusiestClients;
+use crate::service::clients::request_stats::ClusterBusiestClients;
 use crate::service::cluster::members::MemberState;
 use crate::service::cluster::trends::NodeTrend;
 use crate::service::config::delivery_status::ClusterDeliveryStatus;

@@ -10,7 +10,7 @@ use super::find::{excludes_ai_configs, namespaces_to_search, optional_namespace}
 use super::keys::ConfigKeyJson;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::preview::ConfigDifference;
 use domain::access::{Action, Kind, Resource};

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::http::{cookie, guard};
-use crate::service::access::effective::PermissionRule;
+use crate::service::access::effective_permissions::PermissionRule;
 use crate::service::access::sso::LoginMethods;
 use crate::service::access::user_list::NoRoleNotice;
 use crate::service::access::{AccessRequirement, ApiArea, Credentials, Identity};

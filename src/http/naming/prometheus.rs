@@ -9,7 +9,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON_UTF8};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use crate::service::naming::lists::ListRange;
 use domain::access::{Action, Kind, Resource};
 use domain::model::address;

@@ -12,7 +12,7 @@ use super::json::{
 };
 use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, parse_page_v3, to_page_json, page_range};
+use crate::http::pagination::{PageJson, parse_page_v3, to_page_json, page_range};
 use crate::http::reply::with_result_code;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::Port;
 use super::listener::ACCEPT_RETRY_DELAY;
-use crate::http::cluster::operation::probe_while_starting;
+use crate::http::cluster::monitoring::probe_while_starting;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::router::{self, RouteMatch};
 use engine::error::Error;

@@ -11,7 +11,7 @@ use crate::http::reply::Reply;
 use crate::http::routes::{Access, Call, Route, Verb};
 use crate::service::access::Identity;
 use crate::service::clients::admission::{Client, ConnectionSlot, ExemptRequest, PendingRequest, Request};
-use crate::service::clients::busiest::ClientCounterKey;
+use crate::service::clients::request_stats::ClientCounterKey;
 
 /// Waits until a request is admitted, and returns the time spent waiting.
 ///

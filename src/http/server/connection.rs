@@ -28,7 +28,7 @@ use super::{admission, upload};
 use crate::api_code::truncate_input;
 use crate::http::consistency;
 use crate::http::dialect::{Dialect, error_reply};
-use crate::http::expensive;
+use crate::http::expensive_reads;
 use crate::http::file::Upload;
 use crate::http::form::Params;
 use crate::http::guard::{self, CallerPermissions};
@@ -42,7 +42,7 @@ use crate::service::Services;
 use crate::service::access::Identity;
 use crate::service::base::caller::Authorization;
 use crate::service::clients::admission::{Client, ConnectionSlot};
-use crate::service::clients::busiest::{ClientCounterKey, CountedRequest};
+use crate::service::clients::request_stats::{ClientCounterKey, CountedRequest};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
@@ -370,7 +370,7 @@ fn finish_request(
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
     let admission = &services.clients.admission;
-    admission.charge(client, tally, expensive::response_cost(&reply));
+    admission.charge(client, tally, expensive_reads::response_cost(&reply));
     if head_only {
         reply::without_body(reply)
     } else {

@@ -9,7 +9,7 @@ use raft::NodeId;
 
 use crate::server::run_blocking;
 use crate::service::follow::pending::LocalChanges;
-use crate::service::naming::lost::LostServices;
+use crate::service::naming::lost_services::LostServices;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use domain::state::{Event, Reader};

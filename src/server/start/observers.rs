@@ -14,7 +14,7 @@ use crate::service::ai::index::McpIndex;
 use crate::service::ai::resources::AiResourceIndex;
 use crate::service::follow::pending::LocalChanges;
 use crate::service::locks::AppliedLocks;
-use crate::service::naming::lost::LostServices;
+use crate::service::naming::lost_services::LostServices;
 use crate::service::naming::switches::SwitchStore;
 use crate::service::proposals::ScheduleWaker;
 use crate::service::webhooks::WebhookWaker;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::authorization::{Authorization, LoginRequirement};
-use super::routing::ReleaseOptions;
+use super::release_options::ReleaseOptions;
 use domain::access::{ADMINISTRATOR_ROLE, Account, Directory};
 use domain::state::{Author, AuthorType};
 use engine::clock;

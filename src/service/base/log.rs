@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
-use super::routing::MultiPartRelease;
+use super::release_options::MultiPartRelease;
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
 use domain::seeded::{self, Bug};

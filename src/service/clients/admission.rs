@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::busiest::{ClientCounterKey, ClientRequestStats};
+use super::request_stats::{ClientCounterKey, ClientRequestStats};
 use domain::overload::{AdmissionController, AdmissionDecision, Limit, LoadLevel, ThrottleReason, WAIT_MAX};
 pub use domain::overload::{Client, RESPONSE_BYTES_PER_COST_UNIT, Request};
 use engine::addresses::{ConnectionsByAddress, CountedConnection};

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 
 use super::Configs;
 use super::RawConfigName;
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use domain::access::AccessDenied;
 use domain::config::{Client, ClientConfigVersion, SelectedVersion};
 use domain::model::{ConfigKey, Md5};

@@ -39,7 +39,7 @@ use self::withheld::WithheldConfig;
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5};
 use engine::clock;

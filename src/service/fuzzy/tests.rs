@@ -1,7 +1,7 @@
 //! Pushes to a client that watches patterns, step by step.
 
 use super::*;
-use crate::service::base::freshness::ReadIndexBatcher;
+use crate::service::base::read_index::ReadIndexBatcher;
 use domain::model::{ConfigKey, NamespaceId};
 
 const MATCH_ALL_PATTERN: &str = "public>>g>>*";

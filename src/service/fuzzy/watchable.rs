@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::super::services::Services;
 use super::READ_INDEX_BACKOFF;
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use crate::service::config::listen::ConfigStateSource;
 use domain::access::Resource;
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};

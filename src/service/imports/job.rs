@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use super::source::ImportSource;
 use super::{ImportOptions, Importer, ItemImportResult};
 use crate::service::base::node::ThisNode;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use engine::clock;
 use engine::error::{Error, Result};

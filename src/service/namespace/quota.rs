@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::service::base::caller::Caller;
 use crate::service::base::documents::{self, Documents};
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::dependencies::SharedDependencies;
 use domain::access::VisibilityFilter;
 use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
 use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, ProbeRunner};

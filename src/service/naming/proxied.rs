@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::ServiceRegistry;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::Subnet;
 use domain::overload::ProxyFailureDetector;

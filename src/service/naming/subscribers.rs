@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use super::lost::LostServices;
-use crate::service::base::shared::SharedDependencies;
+use super::lost_services::LostServices;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::metrics::Metrics;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use crate::internals::Levels;
+use crate::fjall_internals::Levels;
 
 /// Number of sorted runs that triggers a merge. A config history lookup must search every run.
 const MERGE_TRIGGER_RUNS: usize = 32;

@@ -12,7 +12,7 @@ use support::wait::wait_until;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::described::{FORM, MULTIPART, parameters};
+use super::operations::{FORM, MULTIPART, parameters};
 use super::schemas::visit;
 use super::{DOCUMENT, path_template};
 

@@ -6,7 +6,7 @@ use serde_json::json;
 use support::accounts::{self, PASSWORD, admin_token};
 use support::cluster::{Cluster, small_log_tuning};
 use support::grpc_node::Client;
-use support::provider::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::TestServer;
 use support::wait::wait_until;
 

@@ -8,7 +8,7 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-use super::described::parameters;
+use super::operations::parameters;
 
 const COMPONENTS: &str = "#/components/schemas/";
 

@@ -6,7 +6,7 @@
 //! | clients that act like SDKs over gRPC | [`grpc_node`]; single frames, [`grpc_client`] |
 //! | an in-process cluster | [`cluster`] |
 //! | the `rnacos` binary as a child process: a server or a command | [`process`] |
-//! | an LDAP directory or an identity provider | [`directory`], [`provider`] |
+//! | an LDAP directory or an identity provider | [`mock_ldap`], [`mock_oidc`] |
 //! | to wait for a condition | [`wait`] |
 
 #![expect(missing_docs, reason = "only tests use this crate, and most names say all")]
@@ -14,11 +14,11 @@
 pub mod accounts;
 pub mod certificates;
 pub mod cluster;
-pub mod directory;
+pub mod mock_ldap;
 pub mod grpc_client;
 pub mod grpc_node;
 pub mod ports;
 pub mod process;
-pub mod provider;
+pub mod mock_oidc;
 pub mod test_server;
 pub mod wait;

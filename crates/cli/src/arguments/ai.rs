@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueHint};
 
-use super::route::ReleaseModeFlags;
+use super::release_options::ReleaseModeFlags;
 use super::server::ConnectionArgs;
 
 /// The target namespace and server.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueHint};
 
 use super::config::ConfigName;
-use super::route::ApprovalFlags;
+use super::release_options::ApprovalFlags;
 use super::server::ConnectionArgs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]

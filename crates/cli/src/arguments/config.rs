@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 
-use super::route::{ApprovalFlags, ReleaseModeFlags};
+use super::release_options::{ApprovalFlags, ReleaseModeFlags};
 use super::server::ConnectionArgs;
 use domain::config::Pattern;
 

@@ -8,7 +8,7 @@ use tempfile::NamedTempFile;
 use tokio::sync::mpsc::{self, Receiver};
 
 use super::READ_AHEAD_ITEMS;
-use super::contents::read_backup;
+use super::backup_items::read_backup;
 use crate::arguments::import::{MigrationOptions, ConflictPolicyArg};
 use crate::backup::download;
 use crate::import::ignore_closed_channel;

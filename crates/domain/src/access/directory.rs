@@ -8,7 +8,7 @@ use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
 use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
 use super::secrets::{SecretsChange, TokenSecrets};
-use super::visible::VisibilityFilter;
+use super::visibility::VisibilityFilter;
 use crate::model::wildcard::matches;
 
 /// The role with all permissions.

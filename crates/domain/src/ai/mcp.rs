@@ -8,13 +8,13 @@
 //! | tools of a version | [`MCP_TOOLS_GROUP`] | `ID-VERSION-mcp-tools.json` |
 //! | resources of a version | [`MCP_RESOURCES_GROUP`] | `ID-VERSION-mcp-resources.json` |
 
-mod hidden;
+mod hidden_versions;
 mod relocation;
 mod specification;
 
 use serde_json::{Value, json};
 
-pub use self::hidden::VersionTransition;
+pub use self::hidden_versions::VersionTransition;
 pub use self::relocation::{relocate_config_content, relocate_specification, set_own_namespace};
 pub use self::specification::{
     InvalidEndpointSpec, add_generated_fields, add_service_reference, direct_address, generated_service,

@@ -38,7 +38,7 @@ pub struct Entry {
     pub history: HistoryPosition,
 }
 
-/// Position of a config's history rows, as packed by the state machine (`state/heads.rs`); 0 if it is not known. It is
+/// Position of a config's history rows, as packed by the state machine (`state/history_heads.rs`); 0 if it is not known. It is
 /// ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HistoryPosition(pub u64);

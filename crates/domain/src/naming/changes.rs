@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::own_keys::RecordId;
+use super::local_record_keys::RecordId;
 use super::record::{RecordKey, Revision};
 
 /// Maximum number of retained removals. Beyond that, the oldest are discarded, and a peer that has not received them is

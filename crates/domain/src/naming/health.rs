@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::own_keys::RecordId;
+use super::local_record_keys::RecordId;
 use super::record::{Owner, Record};
 use super::registry::Registry;
 use super::service::{Entry, InstanceView};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
-use super::own_keys::RecordId;
+use super::local_record_keys::RecordId;
 use super::stamp::Stamp;
 
 /// Initial capacity of the buffer for the digest of a record. Nearly all records fit.

@@ -1,6 +1,6 @@
 //! The service registry of this node: its own records and replicas of the records of other nodes.
 
-mod listed;
+mod service_index;
 mod reads;
 mod writes;
 
@@ -15,14 +15,14 @@ use super::bugs::{Bug, is_bug_enabled};
 use super::changes::{Digest, RecordChangelog};
 use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
-use super::own_keys::{OwnRecordKeys, RecordId};
+use super::local_record_keys::{OwnRecordKeys, RecordId};
 use super::reconnecting::ReconnectTracker;
 use super::record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
 use super::stamp::{Clocks, Stamp};
-use super::wheel::TimerWheel;
+use super::timer_wheel::TimerWheel;
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
 const TOMBSTONE_EXTRA_MS: u64 = 60_000;
@@ -120,7 +120,7 @@ pub struct Registry {
     pub(super) clocks: Clocks,
     pub(super) services: ServiceTable,
     /// Services that appear in lists.
-    pub(super) index: listed::ServiceIndex,
+    pub(super) index: service_index::ServiceIndex,
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
     /// Keys of this node's records.
@@ -176,7 +176,7 @@ impl Registry {
             local_origin,
             clocks: clocks.into(),
             services: ServiceTable::default(),
-            index: listed::ServiceIndex::default(),
+            index: service_index::ServiceIndex::default(),
             connections: HashMap::default(),
             own: OwnRecordKeys::default(),
             changes: RecordChangelog::default(),

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
-use super::overlay::OperatorSettings;
+use super::operator_settings::OperatorSettings;
 use super::record::{RecordBody, Origin, Owner, Record};
 use super::registry::Kind;
 use super::stamp::Stamp;
-use super::synced::merge_with_synced_instance;
+use super::synced_instances::merge_with_synced_instance;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]

@@ -7,7 +7,7 @@ mod namespace;
 mod naming;
 mod proposal;
 mod resource;
-mod subject;
+mod audit_target;
 mod trim;
 
 use std::collections::HashMap;
@@ -27,7 +27,7 @@ use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::digest_history::DigestPoint;
 use super::event::Event;
-use super::heads::{self, HeadChange};
+use super::history_heads::{self, HeadChange};
 use super::outcome::{InvalidCommand, Outcome};
 use super::rows::{self, HistoryHead, RowError};
 use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
@@ -363,7 +363,7 @@ impl State {
             .and_then(|author| Some((author, audit::describe_command(&command, self.level)?)));
         let record = match audited {
             Some((author, (action, target))) => {
-                let target = subject::audit_target(pending, &command)?.unwrap_or(target);
+                let target = audit_target::audit_target(pending, &command)?.unwrap_or(target);
                 let mut record = audit::command_record(action, target, author.clone());
                 if approval == Approval::Emergency {
                     record.reason = emergency_reason(author);
@@ -375,7 +375,7 @@ impl State {
                     record.reason = format!("{}{NEW_ADMINISTRATOR_REASON}", audit::EMERGENCY_PREFIX);
                 }
                 if Feature::AuditSubjects.is_enabled_at_level(self.level) {
-                    subject::add_audit_detail(pending, &command, author, &mut record)?;
+                    audit_target::add_audit_detail(pending, &command, author, &mut record)?;
                 }
                 Some(record)
             }
@@ -666,13 +666,13 @@ impl State {
             return Ok(*head);
         }
         let kept = match formal {
-            Some(entry) => heads::unpack(entry.history),
+            Some(entry) => history_heads::unpack(entry.history),
             None if self.orphans.may_contain(key) => None,
             None => Some(HistoryHead::default()),
         };
         let head = match kept {
             Some(head) => head,
-            None => heads::look_up_head(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
+            None => history_heads::look_up_head(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
         };
         Ok(HeadChange::new(head, formal.is_some()))
     }
@@ -815,7 +815,7 @@ impl State {
         configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
     ) {
         for (key, change) in heads {
-            let mark = heads::pack(change.now);
+            let mark = history_heads::pack(change.now);
             let formal = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {

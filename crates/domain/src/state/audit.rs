@@ -224,7 +224,7 @@ pub(super) fn outcome_changed_state(outcome: Outcome) -> bool {
 
 /// Returns the action and target for the audit row of a command. They never contain config content, passwords or
 /// tokens. `None` if the row is built elsewhere (configs), or if the command is not an administrative change. `level`
-/// is the feature level of the cluster, because all nodes must build the same row. `apply/subject.rs` supplies targets
+/// is the feature level of the cluster, because all nodes must build the same row. `apply/audit_target.rs` supplies targets
 /// that only the state knows.
 pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {

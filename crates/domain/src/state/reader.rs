@@ -29,7 +29,7 @@ use storage::{SecretHashBuilder, StorageError, Tables, TablesView, Verifier};
 use super::OpenError;
 use super::digest::Digest;
 use super::digest_history::{DigestHistory, DigestPoint};
-use super::heads::{self, OrphanedHistories};
+use super::history_heads::{self, OrphanedHistories};
 use super::rows::{self, HistoryHead, RowError, StoredHistory};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
@@ -498,7 +498,7 @@ impl InMemoryState {
             digest += Digest::of_config(&entry);
             entries.push(Arc::new(entry));
         }
-        let orphans = heads::load(tables, &mut entries, is_lone)?;
+        let orphans = history_heads::load(tables, &mut entries, is_lone)?;
         // Sort in index order, so that insertion moves no entries.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {

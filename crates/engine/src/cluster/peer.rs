@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::dial::{Credentials, DialError};
-use super::failures::FailureLogLimiter;
+use super::log_limiter::FailureLogLimiter;
 use super::identity::ExpectedPeer;
 use super::lane::{Lane, MessageClass, ReconnectSignal, rejection_reason};
 use super::rejection::HandshakeRejection;

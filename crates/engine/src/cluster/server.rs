@@ -27,7 +27,7 @@ use tracing::{debug, info, warn};
 
 use super::boots::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
-use super::failures::FailureLogLimiter;
+use super::log_limiter::FailureLogLimiter;
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
 use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, VERSION};

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use super::last_known::{RecordFileWriter, SavedRecords, newest_record_stamp};
+use super::record_file::{RecordFileWriter, SavedRecords, newest_record_stamp};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
 use super::response_cache::ResponseCache;
 use super::rows::{RowLoadState, RowLoader};

@@ -397,7 +397,7 @@ mod tests {
     use raft::Index;
 
     use super::super::listeners::Slot;
-    use super::super::marks::ItemSelection;
+    use super::super::dirty_marks::ItemSelection;
     use super::*;
     use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
     use domain::model::{Md5, NamespaceId};

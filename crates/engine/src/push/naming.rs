@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 use super::config::{WATCHES_PER_LOCK, yield_periodically};
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
-use super::marks::DirtyMarks;
+use super::dirty_marks::DirtyMarks;
 use super::pacing::{PushPacer, coalescing_window};
 use crate::capacity::Capacity;
 use crate::clock;

@@ -21,7 +21,7 @@ use tokio_rustls::rustls::{
     version,
 };
 
-use super::pair::CertificateKeyPair;
+use super::key_pair::CertificateKeyPair;
 use super::reloadable::Reloadable;
 
 /// TLS channel binding: bytes that only the two ends of the channel know.

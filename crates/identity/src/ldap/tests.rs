@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use super::*;
 use engine::settings::Settings;
-use support::directory::{
+use support::mock_ldap::{
     BASE_DN, BIND_DN, MockDirectory, MockEntry, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD,
 };
 

@@ -3,7 +3,7 @@
 
 use raft::Index;
 
-use super::super::machine::StateMachine;
+use super::super::state_machine::StateMachine;
 use super::state_machine_safety::History;
 use super::{CheckResult, Violation};
 

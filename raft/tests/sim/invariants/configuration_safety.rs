@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use raft::{Configuration, Entry, Index, Persist, SnapshotMeta, Term};
 
-use super::super::machine::decode_configuration;
+use super::super::state_machine::decode_configuration;
 use super::{CheckResult, Violation};
 
 /// The memberships in a node's log since its base, including submitted writes. The last one is in effect.

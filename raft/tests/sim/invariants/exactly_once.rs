@@ -3,7 +3,7 @@
 
 use raft::Index;
 
-use super::super::machine::ApplyOutcome;
+use super::super::state_machine::ApplyOutcome;
 use super::{CheckResult, Violation, WordMap};
 
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@
 
 use raft::Index;
 
-use super::super::machine::KEYS_MAX;
+use super::super::state_machine::KEYS_MAX;
 use super::{CheckResult, Violation};
 
 /// The newest state that any client has observed so far.

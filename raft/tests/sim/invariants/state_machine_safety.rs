@@ -3,7 +3,7 @@
 
 use raft::{Entry, EntryId, Index, LogBase, Term};
 
-use super::super::machine::StateMachine;
+use super::super::state_machine::StateMachine;
 use super::{CheckResult, Violation};
 
 #[derive(Clone, Copy, Debug)]

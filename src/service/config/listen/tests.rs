@@ -26,7 +26,7 @@ pub(in crate::service) struct ScriptedNode {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
     pub(in crate::service) capacity: Arc<Capacity>,
-    pub(in crate::service) read_index: crate::service::base::freshness::ReadIndexBatcher,
+    pub(in crate::service) read_index: crate::service::base::read_index::ReadIndexBatcher,
     /// True while there is a responsive leader.
     pub(in crate::service) leader: watch::Sender<bool>,
     /// Changes that the node applies before a round ends, because it lags behind.

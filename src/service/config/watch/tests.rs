@@ -15,7 +15,7 @@ use domain::state::Event;
 use engine::capacity::{WATCH_BYTES_MIN, WatchKind};
 
 mod permissions;
-mod reminders;
+mod renotify;
 mod rust_sdk;
 
 fn near_deadline() -> Instant {

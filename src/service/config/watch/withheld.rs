@@ -6,7 +6,7 @@
 
 use super::{ConfigWatch, ConfigWatchState, WATCHED_CONFIGS_MAX};
 use crate::service::access::review::PermissionReview;
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use crate::service::config::Configs;
 use crate::service::config::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use domain::config::ClientConfigVersion;

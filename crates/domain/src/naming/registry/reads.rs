@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::overlay::OperatorSettings;
+use super::super::operator_settings::OperatorSettings;
 use super::super::record::Origin;
 use super::super::service::{Entry, InstanceView};
 use super::super::stamp::{LogicalTimes, Stamp};

@@ -3,11 +3,11 @@
 use crate::model::{Endpoint, ServiceKey};
 
 use super::super::bugs::{Bug, is_bug_enabled};
-use super::super::overlay::OperatorSettings;
+use super::super::operator_settings::OperatorSettings;
 use super::super::record::{RecordBody, Owner, Record};
 use super::super::service::{Entry, Service};
 use super::super::stamp::{Stamp, StampClock};
-use super::listed::ServiceIndex;
+use super::service_index::ServiceIndex;
 use super::{InstanceKindMismatch, Kind, Registry, RegistryEvent};
 
 impl Registry {

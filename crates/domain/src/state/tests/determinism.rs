@@ -9,7 +9,7 @@ use super::support::{Node, Random};
 use super::workload;
 use crate::access::VisibilityFilter;
 use crate::model::ConfigKey;
-use crate::state::{AppliedCommand, Event, heads, rows};
+use crate::state::{AppliedCommand, Event, history_heads, rows};
 
 const SEEDS: u64 = 12;
 const ENTRY_COUNT: usize = 400;
@@ -79,7 +79,7 @@ fn cached_heads_match_tables() {
             let entry = node.reader().get(&key_of_config).expect("is shown");
             let head = heads.remove(key).unwrap_or_default();
             assert_eq!(
-                heads::unpack(entry.history),
+                history_heads::unpack(entry.history),
                 Some(head),
                 "{key_of_config}, seed {seed}"
             );

@@ -12,7 +12,7 @@ use http::{Response, StatusCode};
 use raft::NodeId;
 use tracing::{debug, warn};
 
-use super::super::failures::FailureLogLimiter;
+use super::super::log_limiter::FailureLogLimiter;
 use super::super::identity::PeerIdentity;
 use super::super::limits::CHUNK_BYTES;
 use super::super::peer::Peer;

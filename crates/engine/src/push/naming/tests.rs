@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::marks::{ItemSelection, MarkedItems};
+use super::super::dirty_marks::{ItemSelection, MarkedItems};
 use super::*;
 use domain::model::NamespaceId;
 use domain::naming::Stamp;

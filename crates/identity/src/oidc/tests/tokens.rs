@@ -14,7 +14,7 @@ use sha2::Sha256;
 use super::super::keys::SigningKeys;
 use super::super::token::{InvalidProviderToken, UnverifiedToken};
 use super::{AccessTokenError, test_authenticator};
-use support::provider::{MockProvider, unix_time_secs, sign};
+use support::mock_oidc::{MockProvider, unix_time_secs, sign};
 
 /// A key that only these tests use.
 const RSA: &[u8] = include_bytes!("rsa.der");

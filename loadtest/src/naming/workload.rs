@@ -12,15 +12,15 @@ use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryR
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_code, list_request};
-use crate::figures::Errors;
+use crate::results::Errors;
 use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::http::Connection;
 use crate::run::{
     CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
     classify_call_error,
 };
-use crate::stored::join_all;
-use crate::work::{VerificationLevel, Workload};
+use crate::stored_configs::join_all;
+use crate::workload::{VerificationLevel, Workload};
 
 /// Number of instances in each queried service.
 pub(crate) const INSTANCES_PER_SERVICE: u32 = 10;

@@ -11,7 +11,7 @@ use http_body_util::Full;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::service::clients::expensive::ExpensiveReadPermit;
+use crate::service::clients::expensive_reads::ExpensiveReadPermit;
 use engine::error::{Error, Result};
 
 /// Size of each chunk of a streamed body, in bytes.

@@ -14,7 +14,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::content::SeededRng;
-use crate::figures::{Latency, histogram, record_latency};
+use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{
     ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open,
 };

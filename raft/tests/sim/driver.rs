@@ -11,7 +11,7 @@ use super::invariants::{
     CheckResult, Violation, bounded_terms, configuration_safety, durable_promises, justified_suspicion,
     leader_completeness, monotone_progress, quorum_durability, suspects_do_not_count,
 };
-use super::machine::ApplyOutcome;
+use super::state_machine::ApplyOutcome;
 use super::network::Envelope;
 use super::node::{Process, is_configuration};
 use super::plan::MICROS_PER_MS;

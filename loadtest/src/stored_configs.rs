@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::content::ContentGenerator;
-use crate::figures::Errors;
+use crate::results::Errors;
 use crate::http::Connection;
 use crate::run::{
     CATCH_UP_TIMEOUT, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, data_id, get_request, publish_request,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
-use super::overlay::InstanceOverride;
+use super::operator_settings::InstanceOverride;
 use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::StoredInstance;

@@ -7,14 +7,14 @@ use std::time::Duration;
 use hyper::body::Body as _;
 use serde::Serialize;
 
-use super::content::Content;
+use super::response_body::Content;
 use super::guard;
 use super::handler_output::HandlerOutput;
 use super::reply::Reply;
 use super::routes::Call;
 use crate::service::Services;
 use crate::service::clients::admission::RESPONSE_BYTES_PER_COST_UNIT;
-use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use engine::clock;
 use engine::error::{Error, Result};
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lost::{LossResolution, LostService, ServiceLoss};
+use crate::service::naming::lost_services::{LossResolution, LostService, ServiceLoss};
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;

@@ -17,11 +17,11 @@ use serde_json::{json, value::to_raw_value};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
-use crate::figures::{Latency, histogram, record_latency};
+use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::procfs;
 use crate::run::resolve_addresses;
-use crate::sessions::open_many;
+use crate::idle_connections::open_many;
 
 /// Number of connections that release (publish) the MCP servers.
 const RELEASE_CONNECTIONS: usize = 32;

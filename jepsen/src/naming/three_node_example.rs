@@ -7,7 +7,7 @@ use loadtest::naming::{INSTANCE_PATH, InstanceList};
 use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
-use crate::announcement::start_example_cluster;
+use crate::three_node_example::start_example_cluster;
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::HEAL_TIMEOUT;
 use crate::node::POLL_INTERVAL;

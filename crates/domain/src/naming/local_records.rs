@@ -11,7 +11,7 @@ use super::record::{RecordBody, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
 use super::stamp::Stamp;
-use super::wheel::TimerWheel;
+use super::timer_wheel::TimerWheel;
 
 impl Registry {
     /// Number of records of this node, including tombstones.
