@@ -5,7 +5,6 @@
 //! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
 //! directory with its handlers and routes.
 
-mod response_body;
 mod cookie;
 mod cross_site;
 mod dialect;
@@ -24,6 +23,7 @@ mod param_recorder;
 mod release_options;
 mod reply;
 mod request;
+mod response_body;
 mod router;
 pub mod routes;
 mod server;

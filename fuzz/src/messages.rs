@@ -155,7 +155,11 @@ fn arbitrary_body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Bod
         }),
         13..=15 => Body::Snapshot(arbitrary_snapshot_chunk(input, near)),
         16 => Body::SnapshotReply(snapshot_reply(input, near)),
-        17 => Body::Forward((0..input.number_below(4)).map(|_| arbitrary_proposal(input)).collect()),
+        17 => Body::Forward(
+            (0..input.number_below(4))
+                .map(|_| arbitrary_proposal(input))
+                .collect(),
+        ),
         18 => Body::ForwardReply(
             (0..input.number_below(4))
                 .map(|_| arbitrary_proposal_outcome(input, near))

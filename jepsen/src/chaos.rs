@@ -18,7 +18,7 @@ use crate::ledger::{Ledger, Writers};
 use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};
-use clients::{Clients, Registers, encode_value, data_id};
+use clients::{Clients, Registers, data_id, encode_value};
 use disks::Disks;
 use evaluation::ActivityCounts;
 use faults::FaultGroup;
@@ -358,7 +358,10 @@ async fn retry_until_success(
                 }
                 Outcome::Refused(reason) | Outcome::Unknown(reason) => (OperationResult::Unknown, reason),
             },
-            _ => match client.publish(&data_id(key), &encode_value(last_value(key))).await {
+            _ => match client
+                .publish(&data_id(key), &encode_value(last_value(key)))
+                .await
+            {
                 Outcome::Done(()) => (OperationResult::Applied, String::new()),
                 Outcome::Refused(reason) => (OperationResult::Refused, reason),
                 Outcome::Unknown(reason) => (OperationResult::Unknown, reason),

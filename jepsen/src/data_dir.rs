@@ -5,8 +5,8 @@
 
 pub mod case;
 pub mod checker;
-pub mod sample;
 pub mod runner;
+pub mod sample;
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -21,8 +21,8 @@ use crate::cluster::Cluster;
 use crate::strace;
 use crate::verdict::{Report, log_progress};
 use case::{Case, Fault};
-use sample::{SampleDataDirs, SampleKind};
 use runner::CaseRunner;
+use sample::{SampleDataDirs, SampleKind};
 
 /// Time within which a node must serve, exit, or recover.
 const NODE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -108,7 +108,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
             "{tried} of {}: {case}: {outcome} ({took} ms)",
             cases.len()
         ));
-        *outcomes.entry(format!("{}, {outcome}", case.sample_kind)).or_default() += 1;
+        *outcomes
+            .entry(format!("{}, {outcome}", case.sample_kind))
+            .or_default() += 1;
         if plan
             .seconds
             .is_some_and(|seconds| started.elapsed().as_secs() >= seconds)
@@ -188,7 +190,10 @@ async fn select_cases(
         if can_trace {
             faults.extend(bench.startup_syscall_faults().await?);
         }
-        cases.extend(faults.into_iter().map(|fault| Case { sample_kind: *shape, fault }));
+        cases.extend(faults.into_iter().map(|fault| Case {
+            sample_kind: *shape,
+            fault,
+        }));
     }
     if !plan.only.is_empty() {
         cases.retain(|case| {

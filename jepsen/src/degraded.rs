@@ -12,11 +12,11 @@ mod ledger;
 mod probes;
 mod repair;
 mod revocation;
+mod runner;
 mod schedules;
 mod sdks;
 mod session;
 mod testbed;
-mod runner;
 
 use std::path::{Path, PathBuf};
 

@@ -256,7 +256,10 @@ fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_ma
         report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
     }
     report.require(found.under_attack.count() >= 100, || {
-        format!("{name}: only {} requests under attack", found.under_attack.count())
+        format!(
+            "{name}: only {} requests under attack",
+            found.under_attack.count()
+        )
     });
 }
 
@@ -277,7 +280,10 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         );
         report.require(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
-            report.add_violation(format!("{}: the log does not contain the attacker's address", attack.name));
+            report.add_violation(format!(
+                "{}: the log does not contain the attacker's address",
+                attack.name
+            ));
         }
         if lines.len() > LOG_LINES_PER_ATTACKER_MAX {
             report.add_violation(format!("{}: too many log lines ({})", attack.name, lines.len()));

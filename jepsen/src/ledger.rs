@@ -81,7 +81,11 @@ impl Ledger {
         self.entries
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .push(LedgerEntry { number, outcome, node });
+            .push(LedgerEntry {
+                number,
+                outcome,
+                node,
+            });
         outcome
     }
 
@@ -95,7 +99,10 @@ impl Ledger {
     }
 
     fn entries_snapshot(&self) -> Vec<LedgerEntry> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.entries
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Waits until all started writes are recorded, for slightly longer than a writer's timeout.
@@ -202,7 +209,11 @@ struct Discrepancy {
 }
 
 async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepancy> {
-    let LedgerEntry { number, outcome, node } = line;
+    let LedgerEntry {
+        number,
+        outcome,
+        node,
+    } = line;
     let found = client.get(&key(*number), false).await;
     let sent_to = node + 1;
     match (outcome, found) {

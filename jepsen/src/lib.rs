@@ -10,7 +10,6 @@
 //! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`image`] (an in-memory data
 //! directory). Each scenario is a module that uses them.
 
-pub mod three_node_example;
 pub mod api;
 pub mod chaos;
 pub mod cluster;
@@ -44,6 +43,7 @@ pub mod state_consistency;
 pub mod strace;
 pub mod subscribers;
 pub mod syncs;
+pub mod three_node_example;
 pub mod upgrade;
 pub mod verdict;
 

@@ -174,7 +174,10 @@ impl Administrator {
     async fn unauthenticated_clients(&mut self, since_ms: i64) -> anyhow::Result<BTreeSet<String>> {
         let path = "/nacos/v3/console/rnacos/access/observed";
         let response = self.request("GET", path, &[]).await?;
-        let rows = response["data"]["requests"].as_array().cloned().unwrap_or_default();
+        let rows = response["data"]["requests"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
         let late = rows
             .iter()
             .filter(|row| row["lastMs"].as_i64().is_some_and(|last| last >= since_ms));

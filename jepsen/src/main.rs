@@ -13,9 +13,9 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    three_node_example, chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins,
-    naming, old_version_crash, pause_leader, power_cut, quiet_year, restored_copy, scale, scheduled_release,
-    seeded_bugs, small_volume, stale_data_dirs, syncs, upgrade,
+    chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins, naming,
+    old_version_crash, pause_leader, power_cut, quiet_year, restored_copy, scale, scheduled_release,
+    seeded_bugs, small_volume, stale_data_dirs, syncs, three_node_example, upgrade,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -436,7 +436,15 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::Logins { from, patience } => {
             let from = older_binary(&from)?;
-            logins::run(server, scratch, &logins::Plan { from, timeout_multiplier: patience }).await
+            logins::run(
+                server,
+                scratch,
+                &logins::Plan {
+                    from,
+                    timeout_multiplier: patience,
+                },
+            )
+            .await
         }
         Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
         Scenario::PutBack => restored_copy::run(server, scratch).await,

@@ -30,12 +30,12 @@ use record::{
     SharedRunRecord,
 };
 
-pub mod three_node_example;
 pub mod checker;
 pub mod clients;
 mod grpc_client;
 pub mod observers;
 pub mod record;
+pub mod three_node_example;
 
 /// Number of clients, each with one instance.
 pub const CLIENTS: usize = 30;
@@ -262,7 +262,10 @@ async fn all_lists(
         let mut lists = InstanceListsByService::new();
         for number in 0..SERVICES {
             let listed = observers::list_once(world, reader, node, number).await;
-            lists.insert(number, listed.map_err(|reason| format!("node {}: {reason}", node + 1))?);
+            lists.insert(
+                number,
+                listed.map_err(|reason| format!("node {}: {reason}", node + 1))?,
+            );
         }
         all.push(lists);
     }
@@ -436,7 +439,10 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
         "lists checked for lost instances, for ghost instances",
         format!("{presence_checks}, {absence_checks}"),
     );
-    report.add_measurement("requests served by isolated nodes", format!("{isolated_requests:?}"));
+    report.add_measurement(
+        "requests served by isolated nodes",
+        format!("{isolated_requests:?}"),
+    );
     for what in [
         RequestKind::Register,
         RequestKind::Beat,

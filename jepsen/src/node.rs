@@ -234,7 +234,10 @@ impl Node {
         self.pause()?;
         let deadline = Instant::now() + PAUSE_TIMEOUT;
         while self.pid().is_some_and(has_running_thread) {
-            anyhow::ensure!(Instant::now() < deadline, "timed out waiting for all server threads to pause");
+            anyhow::ensure!(
+                Instant::now() < deadline,
+                "timed out waiting for all server threads to pause"
+            );
             sleep(Duration::from_millis(1)).await;
         }
         work()?;

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, START_TIMEOUT};
-use crate::image::{list_recursively, ignore_not_found};
+use crate::image::{ignore_not_found, list_recursively};
 use crate::node::{Node, POLL_INTERVAL, tail};
 use crate::verdict::{Report, log_progress};
 use budget::{Budget, Gauge, MIB};
@@ -180,8 +180,11 @@ impl YearSimulation {
         if day == 2 * stretch {
             self.import().await?;
         } else if day == 4 * stretch {
-            self.change_configs((0..IMPORTED_CONFIGS).map(|number| (ConfigKind::Imported, number)), None)
-                .await?;
+            self.change_configs(
+                (0..IMPORTED_CONFIGS).map(|number| (ConfigKind::Imported, number)),
+                None,
+            )
+            .await?;
         } else if day == 7 * stretch - 1 {
             for version in 0..=LARGE_CHANGES {
                 self.change_configs([(ConfigKind::Large, 0)].into_iter(), Some(version))
@@ -350,7 +353,10 @@ fn key((kind, number): ConfigId) -> String {
 
 /// Returns the disk usage of a directory in bytes, including deleted files that process `pid` still has open.
 fn disk_usage(dir: &Path, pid: u32) -> io::Result<u64> {
-    let mut files: Vec<fs::Metadata> = list_recursively(dir)?.into_iter().map(|(_, metadata)| metadata).collect();
+    let mut files: Vec<fs::Metadata> = list_recursively(dir)?
+        .into_iter()
+        .map(|(_, metadata)| metadata)
+        .collect();
     for descriptor in fs::read_dir(format!("/proc/{pid}/fd"))? {
         let link = descriptor?.path();
         if ignore_not_found(fs::read_link(&link))?.is_some_and(|path| path.starts_with(dir)) {

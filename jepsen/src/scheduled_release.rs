@@ -93,7 +93,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
     for address in cluster.addresses() {
         let mut client = Client::new(address, Duration::from_secs(5));
         for round in 1..=killed {
-            let (key, wanted) = (round_data_id(round), Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())));
+            let (key, wanted) = (
+                round_data_id(round),
+                Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())),
+            );
             let (text, times) = (client.get(&key, true).await, client.write_count(&key).await);
             if text != wanted || times != Outcome::Done(2) {
                 report.add_violation(format!("{address}: {key} is {text:?}, with {times:?} changes"));

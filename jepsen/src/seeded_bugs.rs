@@ -137,7 +137,10 @@ async fn detect_bug(
 ) -> anyhow::Result<()> {
     for run in 1..=plan.runs {
         let seed = plan.first_seed + run - 1;
-        log_progress(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.description));
+        log_progress(format!(
+            "seeded bug {} ({}): seed {seed}",
+            bug.name, bug.description
+        ));
         let name = format!("{}-{seed}", bug.name);
         let found = run_once(
             bug,

@@ -126,7 +126,11 @@ fn subscribe_request(service: &str) -> SubscribeServiceRequest<'_> {
 }
 
 async fn check_all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result<(), String> {
-    let opened = timeout(CALL_TIMEOUT, SdkClient::open(grpc_address(address), ignore_pushes())).await;
+    let opened = timeout(
+        CALL_TIMEOUT,
+        SdkClient::open(grpc_address(address), ignore_pushes()),
+    )
+    .await;
     let mut sdk = opened
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;

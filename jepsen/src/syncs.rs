@@ -177,7 +177,10 @@ async fn count_writes_per_sync(
         if figures.errors.total() > 0 {
             report.add_violation(format!("{clients} clients: {:?}", figures.errors));
         }
-        #[expect(clippy::cast_precision_loss, reason = "the counts are far below 2^52, so they fit in an f64 exactly")]
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "the counts are far below 2^52, so they fit in an f64 exactly"
+        )]
         let share = figures.operations as f64 / syncs.max(1) as f64;
         let name = format!("{nodes} node(s), {clients} clients: writes per sync on the leader");
         report.add_measurement(

@@ -49,7 +49,9 @@ pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool
         }
     }
     report.add_measurement("correct reads, out of 9", responses);
-    report.require(responses > 0, || "no read returned the correct content".to_owned());
+    report.require(responses > 0, || {
+        "no read returned the correct content".to_owned()
+    });
     Ok(report)
 }
 

@@ -71,7 +71,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let subscribers = Subscribers::start(&addresses, plan.clients).await?;
     let mut replacements = Durations::default();
     let ways = [
-        ("upgraded with a pinned feature level", server, Some(PINNED_FEATURE_LEVEL)),
+        (
+            "upgraded with a pinned feature level",
+            server,
+            Some(PINNED_FEATURE_LEVEL),
+        ),
         ("downgraded to the older version", plan.from.as_path(), None),
         ("upgraded", server, None),
     ];

@@ -126,7 +126,9 @@ impl Client {
                 _ => {}
             }
         }
-        let frame = decoder.next_frame()?.context("the response contains no gRPC message")?;
+        let frame = decoder
+            .next_frame()?
+            .context("the response contains no gRPC message")?;
         Ok(Payload::decode(frame.message)?)
     }
 }

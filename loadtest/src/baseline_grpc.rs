@@ -259,7 +259,9 @@ mod tests {
             )
             .await;
         assert!(other.is_err());
-        let sdk = SdkClient::open(address, Arc::new(|_| {})).await.expect("registers");
+        let sdk = SdkClient::open(address, Arc::new(|_| {}))
+            .await
+            .expect("registers");
         assert_eq!(sdk.connection_id(), "1_127.0.0.1_1");
         assert!(sdk.is_usable());
         assert_eq!(

@@ -127,7 +127,11 @@ impl CapacityPlan {
         }
     }
 
-    async fn open_with_options(&self, manner: ClientOptions, on_push: PushHandler) -> anyhow::Result<SdkClient> {
+    async fn open_with_options(
+        &self,
+        manner: ClientOptions,
+        on_push: PushHandler,
+    ) -> anyhow::Result<SdkClient> {
         let opened = SdkClient::open_with_options(manner, grpc_address(self.address), on_push);
         Ok(timeout(REQUEST_TIMEOUT, opened).await.context("connect")??)
     }

@@ -236,7 +236,8 @@ impl Servers {
             .fold(1.0, f64::max);
         let used = after.iter().zip(&before).map(|(after, before)| {
             let cpu = after.usage.since(before.usage).cpu.as_secs_f64();
-            plan.cpu_quota.map_or(0.0, |share| cpu / lasted.as_secs_f64() / share)
+            plan.cpu_quota
+                .map_or(0.0, |share| cpu / lasted.as_secs_f64() / share)
         });
         let busiest = used.fold(0.0, f64::max);
         let mut nodes: Vec<_> = after

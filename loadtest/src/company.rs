@@ -17,9 +17,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::SimulatedApplications;
 use crate::content::SeededRng;
-use crate::results::Latency;
 use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
+use crate::results::Latency;
 use crate::run::resolve_addresses;
 
 // The names of the phases.
@@ -226,8 +226,7 @@ impl WorkdayResults {
     /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
     #[must_use]
     pub fn is_ok(&self) -> bool {
-        let is_ok =
-            |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
+        let is_ok = |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
         self.phases.iter().all(is_ok)
     }
 }

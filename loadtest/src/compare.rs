@@ -13,9 +13,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::results::RunResults;
 use crate::peers::{Peer, RunningServer};
 use crate::process::ScratchDir;
+use crate::results::RunResults;
 use crate::run::{Plan, Workload, run};
 use crate::statistics::{Summary, median};
 
@@ -159,7 +159,13 @@ impl Comparison {
         Ok(Report { runs, rows })
     }
 
-    fn build_plan(&self, running: &RunningServer, workload: Workload, connections: usize, round: usize) -> Plan {
+    fn build_plan(
+        &self,
+        running: &RunningServer,
+        workload: Workload,
+        connections: usize,
+        round: usize,
+    ) -> Plan {
         Plan {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),

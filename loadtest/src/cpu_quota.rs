@@ -48,9 +48,7 @@ impl CpuQuota {
         let number = NEXT_CGROUP_NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("rnacos-loadtest-{}-{number}", std::process::id());
         let (CgroupParent::V1(dir) | CgroupParent::V2(dir)) = &parent;
-        let share = CpuQuota {
-            dir: dir.join(name),
-        };
+        let share = CpuQuota { dir: dir.join(name) };
         fs::create_dir(&share.dir).with_context(|| {
             format!(
                 "failed to create a cgroup in {}, which --share requires: run as root, or in a delegated cgroup \

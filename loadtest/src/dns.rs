@@ -49,7 +49,13 @@ pub async fn register_services(
     let filling = (0..CONNECTIONS).map(async |connection| {
         let mut sdk = SdkClient::open(grpc_address(address), ignore_pushes()).await?;
         for service in (connection..services).step_by(CONNECTIONS) {
-            register(&mut sdk, &service_name(service), service * each..(service + 1) * each, "").await?;
+            register(
+                &mut sdk,
+                &service_name(service),
+                service * each..(service + 1) * each,
+                "",
+            )
+            .await?;
         }
         Ok(sdk)
     });
@@ -88,7 +94,12 @@ pub struct DnsMeasurement {
 
 impl DnsLoadClient {
     /// Creates a client. `pid` is the process that listens on this loopback port.
-    pub fn new(port: u16, pid: u32, services: usize, instances_per_service: Option<usize>) -> anyhow::Result<DnsLoadClient> {
+    pub fn new(
+        port: u16,
+        pid: u32,
+        services: usize,
+        instances_per_service: Option<usize>,
+    ) -> anyhow::Result<DnsLoadClient> {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         socket.connect((Ipv4Addr::LOCALHOST, port))?;
         socket.set_read_timeout(Some(RESPONSE_TIMEOUT))?;

@@ -16,10 +16,10 @@ use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{ClientOptions, PushHandler, SdkClient};
-use crate::procfs;
 use crate::idle_connections::open_many_with_options;
+use crate::procfs;
+use crate::results::{Latency, histogram, record_latency};
 
 pub mod config;
 
@@ -166,7 +166,9 @@ pub(crate) async fn measure<S: FanoutTarget>(
     let cpu = procfs::usage(&plan.pids)?.cpu;
     let mut collected = FanoutSamples::new();
     for number in 0..plan.publishes {
-        collected.measure_change(&board, &slots, &mut subject, number + 2).await?;
+        collected
+            .measure_change(&board, &slots, &mut subject, number + 2)
+            .await?;
     }
     let cpu = procfs::usage(&plan.pids)?.cpu.saturating_sub(cpu);
     let told = collected.notified.len();

@@ -348,8 +348,9 @@ async fn config_propagation_time(
     content: &str,
 ) -> anyhow::Result<Duration> {
     RegistryClient::new(from).publish(key, content).await?;
-    let has_it =
-        async |reader: &mut RegistryClient| anyhow::Ok(reader.get_config(key).await?.as_deref() == Some(content));
+    let has_it = async |reader: &mut RegistryClient| {
+        anyhow::Ok(reader.get_config(key).await?.as_deref() == Some(content))
+    };
     let arrived = time_until_visible(&mut RegistryClient::new(to), has_it).await;
     arrived.with_context(|| key.to_owned())
 }
@@ -387,7 +388,10 @@ async fn count_missing_instances(plan: &RegistrySyncPlan, at: SocketAddr) -> any
     let readers = (0..FILL_CONNECTIONS).map(|reader| async move {
         let (mut requester, mut missing) = (RegistryClient::new(at), 0);
         for number in (0..plan.services).skip(reader).step_by(FILL_CONNECTIONS) {
-            let listed = requester.list_instances(&service_name(number)).await?.unwrap_or_default();
+            let listed = requester
+                .list_instances(&service_name(number))
+                .await?
+                .unwrap_or_default();
             let wanted = (0..plan.instances).map(|one| instance_index(number, one, plan));
             missing += wanted.filter(|one| !listed.contains(one)).count() as u64;
         }

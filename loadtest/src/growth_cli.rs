@@ -144,7 +144,12 @@ fn print_step(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
     })?)
 }
 
-fn node_program(binary: &Path, port: u16, scratch: &ScratchDir, preload: Option<&Path>) -> anyhow::Result<Program> {
+fn node_program(
+    binary: &Path,
+    port: u16,
+    scratch: &ScratchDir,
+    preload: Option<&Path>,
+) -> anyhow::Result<Program> {
     let mut program = single_node_program(binary, port, scratch)?;
     let preload = preload.map(|path| ("LD_PRELOAD".to_owned(), path.to_string_lossy().into_owned()));
     program.environment.extend(preload);

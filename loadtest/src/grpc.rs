@@ -290,7 +290,12 @@ impl SdkClient {
         )
     }
 
-    async fn send_connection_setup(&mut self, stream: Uri, own_ip: String, on_push: PushHandler) -> Result<(), CallError> {
+    async fn send_connection_setup(
+        &mut self,
+        stream: Uri,
+        own_ip: String,
+        on_push: PushHandler,
+    ) -> Result<(), CallError> {
         let (response, mut out) = self.start_request(stream).await?;
         let setup = ConnectionSetupRequest {
             client_version: self.options.version.into(),

@@ -156,8 +156,8 @@ impl Connection {
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
         let status = parse_status(head).ok_or(ExchangeError::Malformed("invalid status line"))?;
         let close = find_header(head, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
-        let chunked =
-            find_header(head, "transfer-encoding").is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
+        let chunked = find_header(head, "transfer-encoding")
+            .is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
         let length = match find_header(head, "content-length") {
             Some(text) => Some(
                 text.parse::<usize>()

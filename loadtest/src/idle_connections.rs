@@ -14,11 +14,11 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::content::SeededRng;
-use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{
     ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open,
 };
 use crate::procfs::{self, Usage};
+use crate::results::{Latency, histogram, record_latency};
 use crate::run::resolve_addresses;
 
 /// Number of connections that are opened concurrently. It is below the listen backlog of every server.
@@ -54,7 +54,11 @@ pub(crate) async fn open_many_with_options(
         let (permits, address, on_push) = (Arc::clone(&permits), grpc_address(*address), on_push(number));
         opening.spawn(async move {
             let _permit = permits.acquire_owned().await?;
-            let sdk = timeout(REQUEST_TIMEOUT, SdkClient::open_with_options(options, address, on_push)).await;
+            let sdk = timeout(
+                REQUEST_TIMEOUT,
+                SdkClient::open_with_options(options, address, on_push),
+            )
+            .await;
             sdk.context("connection timed out")?
                 .with_context(|| format!("connection {number} to {address}"))
         });

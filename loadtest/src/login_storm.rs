@@ -19,11 +19,11 @@ use serde::Serialize;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
 use crate::http::Connection;
-use crate::logins::{login, publish, read_request};
 use crate::idle_connections::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
+use crate::logins::{login, publish, read_request};
+use crate::results::{Latency, histogram, record_latency};
 
 /// Time limit for an application to log in and read its config.
 const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);

@@ -14,9 +14,9 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::results::{Latency, histogram, record_latency};
 use crate::http::{Connection, encode_form, write_form};
 use crate::procfs;
+use crate::results::{Latency, histogram, record_latency};
 use crate::run::CONFIGS_PATH;
 
 /// Login path on every Nacos-compatible server.
@@ -171,7 +171,13 @@ pub async fn measure_logins(plan: &LoginsPlan) -> anyhow::Result<LoginResults> {
 /// Posts a form and returns the response body. Fails unless the status is 200.
 async fn post(connection: &mut Connection, target: &str, form: &[(&str, &str)]) -> anyhow::Result<String> {
     let mut request = Vec::new();
-    write_form(&mut request, "POST", "loadtest", target, encode_form(form).as_bytes());
+    write_form(
+        &mut request,
+        "POST",
+        "loadtest",
+        target,
+        encode_form(form).as_bytes(),
+    );
     let response = connection.exchange(&request).await?;
     anyhow::ensure!(
         response.status == 200,
@@ -309,7 +315,11 @@ pub(crate) fn read_request(token: &str) -> Vec<u8> {
 }
 
 /// Sends this number of reads, using the tokens round-robin. Returns the CPU time of the server per read in µs.
-async fn measure_read_cpu(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: usize) -> anyhow::Result<f64> {
+async fn measure_read_cpu(
+    subject: &ServerUnderTest,
+    tokens: &Arc<Vec<String>>,
+    count: usize,
+) -> anyhow::Result<f64> {
     let before = procfs::usage(&[subject.pid])?;
     let mut readers = Vec::new();
     for reader in 0..CONNECTIONS {

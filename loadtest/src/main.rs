@@ -12,12 +12,12 @@ use loadtest::baseline_server;
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::footprint::{self, Footprint};
+use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
+use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
 use loadtest::run::{Plan, VerificationLevel, Workload, run};
-use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
-use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 
 mod capacity_cli;
 mod cluster_cli;
@@ -341,7 +341,11 @@ impl Target {
         }
         let port = ports::free_port_pairs(1)?[0];
         let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait(&single_node_program(&self.server, port, &served._scratch)?, &address).await?;
+        let child = start_and_wait(
+            &single_node_program(&self.server, port, &served._scratch)?,
+            &address,
+        )
+        .await?;
         served.addresses.push(address);
         served.pids.push(child.pid());
         served._server = Some(child);

@@ -17,11 +17,11 @@ use serde_json::{json, value::to_raw_value};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
-use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
-use crate::procfs;
-use crate::run::resolve_addresses;
 use crate::idle_connections::open_many;
+use crate::procfs;
+use crate::results::{Latency, histogram, record_latency};
+use crate::run::resolve_addresses;
 
 /// Number of connections that release (publish) the MCP servers.
 const RELEASE_CONNECTIONS: usize = 32;
@@ -199,7 +199,13 @@ async fn release_mcp_server(sdk: &mut SdkClient, number: usize, tools: usize) ->
 }
 
 /// Polls for one MCP server until the connection closes.
-async fn poll_loop(mut sdk: SdkClient, name: String, first: Instant, interval: Duration, found: Arc<QueryStats>) {
+async fn poll_loop(
+    mut sdk: SdkClient,
+    name: String,
+    first: Instant,
+    interval: Duration,
+    found: Arc<QueryStats>,
+) {
     let request = QueryMcpServerRequest {
         name: name.as_str().into(),
         ..QueryMcpServerRequest::default()

@@ -169,7 +169,11 @@ impl Registration<'_> {
 
     /// Creates a gRPC request. `kind` is [`REGISTER`] or [`DEREGISTER`].
     #[must_use]
-    pub fn grpc_request<'m>(&'m self, kind: &'static str, metadata: &[(&'m str, &'m str)]) -> InstanceRequest<'m> {
+    pub fn grpc_request<'m>(
+        &'m self,
+        kind: &'static str,
+        metadata: &[(&'m str, &'m str)],
+    ) -> InstanceRequest<'m> {
         InstanceRequest {
             namespace: NAMESPACE.into(),
             service_name: self.service.into(),

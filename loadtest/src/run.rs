@@ -10,13 +10,13 @@ use hdrhistogram::Histogram;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::content::{ContentGenerator, SeededRng};
-use crate::results::{Errors, Latency, ResourceUsage, RunResults, histogram, record_latency};
 use crate::grpc::{self, CallError};
 use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
 use crate::http::{Connection, ExchangeError, encode_form, push_pair, write_form, write_request};
 use crate::metrics::fetch_metric;
 use crate::naming::workload::{self as naming, NamingClientState};
 use crate::procfs;
+use crate::results::{Errors, Latency, ResourceUsage, RunResults, histogram, record_latency};
 use crate::stored_configs::{publish_all, read_back};
 pub use crate::workload::{VerificationLevel, Workload};
 
@@ -368,7 +368,11 @@ impl Client {
         if plan.workload.is_naming() {
             let sdk = self.grpc.get_or_connect().await?;
             let roll = self.rng.next_u64() as u32;
-            return self.stats.naming.send_grpc_request(sdk, self.operations_started, roll).await;
+            return self
+                .stats
+                .naming
+                .send_grpc_request(sdk, self.operations_started, roll)
+                .await;
         }
         self.content.clear();
         if plan.workload.is_write() {
@@ -450,13 +454,15 @@ impl Client {
                     self.stats.operations += 1;
                 }
                 if self.shared.plan.workload.is_write() {
-                    let place = (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
+                    let place =
+                        (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
                     self.stats.acknowledged[place] = version;
                 }
             }
             Err(problem) => {
                 // It is unknown which version of this key is stored, so the key is not checked after the run.
-                let place = (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
+                let place =
+                    (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
                 self.stats.acknowledged[place] = 0;
                 let broken = matches!(problem, OperationError::Broken(_));
                 problem.record_in(&mut self.stats.errors);

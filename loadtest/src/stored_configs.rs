@@ -6,8 +6,8 @@ use anyhow::Context as _;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::content::ContentGenerator;
-use crate::results::Errors;
 use crate::http::Connection;
+use crate::results::Errors;
 use crate::run::{
     CATCH_UP_TIMEOUT, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, data_id, get_request, publish_request,
 };

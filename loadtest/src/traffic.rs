@@ -21,7 +21,10 @@ impl Traffic {
         }
         let output = Command::new("ss").arg("-tinpHO").output().ok()?;
         let text = String::from_utf8(output.stdout).ok()?;
-        output.status.success().then(|| Self::parse_ss_output(&text, pids))
+        output
+            .status
+            .success()
+            .then(|| Self::parse_ss_output(&text, pids))
     }
 
     fn parse_ss_output(text: &str, pids: &[u32]) -> Self {

@@ -80,7 +80,10 @@ fn every_body_length_round_trips() {
             ..Default::default()
         };
         let framed = nacos::frame(&response);
-        assert_eq!(framed.len() - PREFIX_BYTES, nacos::encode_payload(&response).len());
+        assert_eq!(
+            framed.len() - PREFIX_BYTES,
+            nacos::encode_payload(&response).len()
+        );
         let mut decoder = FrameDecoder::default();
         decoder.push(framed);
         let frame = decoder.next_frame().expect("a frame").expect("whole");

@@ -498,7 +498,10 @@ impl Core {
         if cut <= self.log.base().id.index {
             return;
         }
-        let term = self.log.term(cut).expect("the compaction index must be in the log");
+        let term = self
+            .log
+            .term(cut)
+            .expect("the compaction index must be in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
             Some(checksum) => self.compact_log_to(LogBase { id, checksum }),

@@ -107,7 +107,10 @@ impl Core {
         if append.previous.index >= base && !self.log.contains_entry(append.previous) {
             let hint = self.log.last_possible_match(append.previous);
             let previous_index = append.previous.index;
-            self.reply(from, Body::AppendReply(AppendReply::Rejected { previous_index, hint }));
+            self.reply(
+                from,
+                Body::AppendReply(AppendReply::Rejected { previous_index, hint }),
+            );
             return;
         }
         // Compacted entries are committed, so the leader's log contains the same ones.
@@ -209,7 +212,10 @@ impl Core {
     }
 
     pub(crate) fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat) {
-        if heartbeat.last_acknowledged.is_some_and(|held| self.has_lost_entry(held)) {
+        if heartbeat
+            .last_acknowledged
+            .is_some_and(|held| self.has_lost_entry(held))
+        {
             self.mark_possible_data_loss();
         }
         self.min_match_index = heartbeat.min_match_index;
@@ -323,7 +329,8 @@ impl Core {
         {
             self.emit_read_outcome(id, Err(Refusal::NoLeader));
         }
-        self.forwarded_reads.retry(now, 2 * u64::from(self.config.heartbeat_ticks));
+        self.forwarded_reads
+            .retry(now, 2 * u64::from(self.config.heartbeat_ticks));
     }
 }
 

@@ -138,7 +138,8 @@ impl Leader {
             let heartbeat = Heartbeat {
                 commit: core.committed.min(peer.matched),
                 round: self.round,
-                last_acknowledged: core.last_acknowledged_entry(*id, peer.matched_before_restart.max(peer.matched)),
+                last_acknowledged: core
+                    .last_acknowledged_entry(*id, peer.matched_before_restart.max(peer.matched)),
                 min_match_index,
             };
             core.send(*id, Body::Heartbeat(heartbeat));
@@ -333,7 +334,9 @@ impl Leader {
     pub(crate) fn on_append_reply(&mut self, core: &mut Core, from: NodeId, reply: AppendReply) {
         match reply {
             AppendReply::Accepted { matched } => self.on_append_accepted(core, from, matched),
-            AppendReply::Rejected { previous_index, hint } => self.on_append_rejected(core, from, previous_index, hint),
+            AppendReply::Rejected { previous_index, hint } => {
+                self.on_append_rejected(core, from, previous_index, hint)
+            }
             AppendReply::NoSpace => {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
@@ -413,9 +416,7 @@ impl Leader {
             if id == core.id() {
                 own
             } else {
-                self.peers
-                    .get(&id)
-                    .map_or(Index(0), Progress::quorum_match_index)
+                self.peers.get(&id).map_or(Index(0), Progress::quorum_match_index)
             }
         };
         let Some(agreed) = core.configuration().quorum_value(matched) else {
@@ -572,6 +573,13 @@ fn respond_to_reads(core: &mut Core, readers: Vec<PendingRead>, result: Result<I
         }
     }
     for ((node, requester_boot), ids) in others {
-        core.send(node, Body::ReadIndexReply(ReadIndexReply { ids, result, requester_boot }));
+        core.send(
+            node,
+            Body::ReadIndexReply(ReadIndexReply {
+                ids,
+                result,
+                requester_boot,
+            }),
+        );
     }
 }

@@ -194,9 +194,14 @@ impl Log {
             "truncation at {from} reaches the compaction point {}",
             self.base.id.index
         );
-        assert!(from <= self.last.index, "truncation index {from} is beyond the end of the log");
+        assert!(
+            from <= self.last.index,
+            "truncation index {from} is beyond the end of the log"
+        );
         let kept = from.prev();
-        let term = self.term(kept).expect("the entry before the truncation point must be in the log");
+        let term = self
+            .term(kept)
+            .expect("the entry before the truncation point must be in the log");
         if let Some(known) = self.checksum(kept) {
             assert!(
                 known == previous,

@@ -134,7 +134,10 @@ impl Configuration {
 
     /// A joint configuration in which the learner becomes a voter.
     pub(crate) fn with_promoted_learner(&self, learner: NodeId) -> Configuration {
-        assert!(!self.is_joint(), "cannot promote a learner during joint consensus");
+        assert!(
+            !self.is_joint(),
+            "cannot promote a learner during joint consensus"
+        );
         assert!(self.is_learner(learner), "node {learner} is not a learner");
         let mut next = self.clone();
         next.outgoing = self.voters.clone();
@@ -145,7 +148,10 @@ impl Configuration {
     /// Returns the final configuration after joint consensus. Nodes that were only outgoing voters are
     /// removed.
     pub(crate) fn leave_joint(&self) -> Configuration {
-        assert!(self.is_joint(), "cannot leave joint consensus: the configuration is not joint");
+        assert!(
+            self.is_joint(),
+            "cannot leave joint consensus: the configuration is not joint"
+        );
         let mut next = self.clone();
         for id in &self.outgoing {
             if !self.voters.contains(id) {

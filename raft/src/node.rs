@@ -606,7 +606,9 @@ impl Raft {
         let has_leader = self.leader().is_some();
         for id in ids {
             match &mut self.role {
-                Role::Leader(leader) => leader.queue_read(&mut self.core, PendingRead { requester: None, id }),
+                Role::Leader(leader) => {
+                    leader.queue_read(&mut self.core, PendingRead { requester: None, id })
+                }
                 // If this node's committed entries conflict with the leader's, the leader's read index is not
                 // valid for the local log.
                 _ if !has_leader || self.core.conflict.is_some() => {

@@ -135,7 +135,11 @@ impl Progress {
 
     /// Heartbeat round that counts towards a read quorum.
     pub(crate) fn quorum_heartbeat_round(&self) -> u64 {
-        if self.suspect.is_some() { 0 } else { self.acked_round }
+        if self.suspect.is_some() {
+            0
+        } else {
+            self.acked_round
+        }
     }
 
     pub(crate) fn is_active(&self, now: u64, election_ticks: u32) -> bool {

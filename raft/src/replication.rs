@@ -60,8 +60,9 @@ impl Leader {
                     if !matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                         peer.inflight.clear();
                         peer.load = None;
-                        peer.mode =
-                            ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
+                        peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(
+                            core.config.election_ticks,
+                        ));
                     }
                     return self.send_snapshot(core, id);
                 }
@@ -232,7 +233,10 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
 
 /// Sends entries from `next` on to a peer in replicate mode.
 fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
-    let last = entries.last().map(Entry::index).expect("an append batch must not be empty");
+    let last = entries
+        .last()
+        .map(Entry::index)
+        .expect("an append batch must not be empty");
     let bytes = entries.iter().map(Entry::size_bytes).sum();
     send_append(core, id, peer, entries, round);
     peer.next = last.next();
@@ -241,7 +245,10 @@ fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entr
 
 fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
     let index = peer.next.prev();
-    let term = core.log.term(index).expect("the term of the entry before an append must be known");
+    let term = core
+        .log
+        .term(index)
+        .expect("the term of the entry before an append must be known");
     let commit = core.committed;
     peer.sent_commit = commit;
     peer.sent_round = round;

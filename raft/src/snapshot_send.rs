@@ -112,8 +112,13 @@ impl Core {
             .is_none_or(|making| self.now - making.requested_at >= timeout)
         {
             let (requested_at, from) = (self.now, self.applied);
-            let first = self.pending_snapshot.unwrap_or(PendingSnapshot { requested_at, from });
-            self.pending_snapshot = Some(PendingSnapshot { requested_at, ..first });
+            let first = self
+                .pending_snapshot
+                .unwrap_or(PendingSnapshot { requested_at, from });
+            self.pending_snapshot = Some(PendingSnapshot {
+                requested_at,
+                ..first
+            });
             self.out.snapshot = Some(SnapshotWork::Create { at_least: base });
         }
         None
@@ -124,7 +129,10 @@ impl Core {
         let Some(meta) = created else {
             // The snapshot is requested again after a while, because the cause of the failure probably still exists.
             let requested_at = self.now;
-            self.pending_snapshot = self.pending_snapshot.map(|making| PendingSnapshot { requested_at, ..making });
+            self.pending_snapshot = self.pending_snapshot.map(|making| PendingSnapshot {
+                requested_at,
+                ..making
+            });
             return;
         };
         self.pending_snapshot = None;
@@ -247,7 +255,8 @@ impl Leader {
                 if core.snapshot.as_ref() == Some(&meta) {
                     core.snapshot = None;
                 }
-                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
+                peer.mode =
+                    ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
             }
         }
     }
@@ -333,7 +342,8 @@ impl Leader {
                 && sending.meta().is_some_and(|meta| meta.last.index < limit)
             {
                 peer.load = None;
-                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
+                peer.mode =
+                    ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(core.config.election_ticks));
             }
         }
         limit

@@ -35,7 +35,9 @@ impl Leader {
             Some(to) => to,
             None => match self.transfer {
                 Some(_) => return Ok(()),
-                None => self.best_transfer_target(core).ok_or(Refusal::CannotLead(core.id()))?,
+                None => self
+                    .best_transfer_target(core)
+                    .ok_or(Refusal::CannotLead(core.id()))?,
             },
         };
         match self.transfer {

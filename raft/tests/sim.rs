@@ -23,12 +23,12 @@ mod sim {
     mod faults;
     mod heal;
     pub(crate) mod invariants;
-    mod state_machine;
     mod network;
     mod node;
     mod oracle;
     mod plan;
     pub(crate) mod rng;
+    mod state_machine;
     mod workload;
     pub(crate) mod world;
 }

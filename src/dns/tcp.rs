@@ -70,7 +70,12 @@ struct Connection {
 }
 
 impl Connection {
-    fn new(stream: TcpStream, client_ip: IpAddr, port_opened: Instant, responder: Arc<DnsResponder>) -> Connection {
+    fn new(
+        stream: TcpStream,
+        client_ip: IpAddr,
+        port_opened: Instant,
+        responder: Arc<DnsResponder>,
+    ) -> Connection {
         responder.counters.connections.fetch_add(1, Relaxed);
         let connection = Connection {
             stream,

@@ -165,7 +165,11 @@ mod tests {
             ("LockOperationRequest", r#"{"lockOperationEnum":"ACQUIRE"}"#, None),
             ("ConfigPublishRequest", r#"{"type":"deregisterInstance"}"#, None),
         ] {
-            assert_eq!(classify_exempt_request(name, json.as_bytes()), expected, "{name} {json}");
+            assert_eq!(
+                classify_exempt_request(name, json.as_bytes()),
+                expected,
+                "{name} {json}"
+            );
         }
     }
 

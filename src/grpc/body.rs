@@ -181,7 +181,10 @@ pub(super) async fn read_unary_message(
         if is_compressed {
             room.grow_to(read.saturating_add(bytes.len()))?;
         }
-        return Ok(Body { bytes, _reservation: room });
+        return Ok(Body {
+            bytes,
+            _reservation: room,
+        });
     }
 }
 
@@ -197,7 +200,9 @@ async fn next_chunk(body: &mut RecvStream, deadline: &mut Option<Instant>) -> Re
             next.await.map_err(|_| BodyError::TimedOut)?
         }
     };
-    let chunk = chunk.ok_or(BodyError::Disconnected)?.map_err(|_| BodyError::Disconnected)?;
+    let chunk = chunk
+        .ok_or(BodyError::Disconnected)?
+        .map_err(|_| BodyError::Disconnected)?;
     body.flow_control()
         .release_capacity(chunk.len())
         .map_err(|_| BodyError::Disconnected)?;

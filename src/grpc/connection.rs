@@ -154,7 +154,8 @@ impl Client {
     }
 
     pub(super) fn record_message(&self) {
-        self.last_message_ms.store(self.connection.age_ms(), Ordering::Relaxed);
+        self.last_message_ms
+            .store(self.connection.age_ms(), Ordering::Relaxed);
     }
 
     /// Drops all state kept for the client. Returns false if it was already dropped.

@@ -346,7 +346,11 @@ pub(super) struct HandlerTable {
 impl HandlerTable {
     pub(super) fn new(entries: impl Iterator<Item = &'static HandlerEntry>) -> HandlerTable {
         let entries: Vec<_> = entries.collect();
-        let by_name: HashMap<_, _> = entries.iter().enumerate().map(|(at, row)| (row.name, at)).collect();
+        let by_name: HashMap<_, _> = entries
+            .iter()
+            .enumerate()
+            .map(|(at, row)| (row.name, at))
+            .collect();
         assert!(
             by_name.len() == entries.len(),
             "each request type has exactly one handler"

@@ -30,7 +30,9 @@ impl Frame {
     ) -> Frame {
         let Some(large) = json.shared_prefix() else {
             return match json.suffix().len() {
-                ..COPY_THRESHOLD_BYTES => nacos::frame_with_rendered_field(message, name, json.suffix()).into(),
+                ..COPY_THRESHOLD_BYTES => {
+                    nacos::frame_with_rendered_field(message, name, json.suffix()).into()
+                }
                 _ => Frame(nacos::frame_parts_with_shared_json(
                     message,
                     name,

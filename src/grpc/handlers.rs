@@ -27,7 +27,9 @@ use domain::model::ServiceKey;
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
     let named = internal::ROWS.iter().chain(fuzzy::ROWS);
     let named = named.chain(lock::ROWS).chain(ai::ROWS);
-    named.chain(config::handler_entries()).chain(naming::handler_entries())
+    named
+        .chain(config::handler_entries())
+        .chain(naming::handler_entries())
 }
 
 pub(super) use lock::notify_lock_waiters as notify_locks;

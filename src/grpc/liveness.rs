@@ -105,7 +105,10 @@ fn check_client(
                 request_id: Some(id),
                 ..ClientDetectionRequest::default()
             });
-            Some(LivenessCheck { at_ms: now, last_message_ms })
+            Some(LivenessCheck {
+                at_ms: now,
+                last_message_ms,
+            })
         }
         LivenessAction::Close => {
             gateway.metrics.detection_closes.fetch_add(1, Relaxed);

@@ -101,7 +101,9 @@ impl MessageQueue {
             if stream.capacity() >= frame.len() {
                 state.sent_bytes += frame.len() as u64;
                 for piece in frame.into_chunks() {
-                    stream.send_data(piece, false).map_err(|_| EnqueueError::Disconnected)?;
+                    stream
+                        .send_data(piece, false)
+                        .map_err(|_| EnqueueError::Disconnected)?;
                 }
                 return Ok(StreamOffset(state.sent_bytes));
             }

@@ -125,7 +125,11 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
         client.has_withheld_pushes.store(true, Ordering::Release);
     }
     if ended + revived > 0 {
-        let user = permissions.identities.first().map(Identity::name).unwrap_or_default();
+        let user = permissions
+            .identities
+            .first()
+            .map(Identity::name)
+            .unwrap_or_default();
         tracing::info!(
             target: "rnacos::audit", user, remote = %client.remote, ended, revived,
             "client permissions changed; updated its config listeners and service subscriptions"
@@ -150,7 +154,9 @@ async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
                 user: identities.first().map(Identity::name).unwrap_or_default(),
                 operation: ("gRPC", request),
             };
-            access.unauthorized_requests.record_existing_subscription(&held, last);
+            access
+                .unauthorized_requests
+                .record_existing_subscription(&held, last);
         }
         tokio::task::consume_budget().await;
     }

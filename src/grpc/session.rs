@@ -15,7 +15,7 @@ use proto::nacos::{self, Message as _, Payload, Response as _, code};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
-use super::body::{self, BodyReservation, MemoryBudget, CONNECTION_BODIES_BYTES_MAX, Encoding};
+use super::body::{self, BodyReservation, CONNECTION_BODIES_BYTES_MAX, Encoding, MemoryBudget};
 use super::connection::Client;
 use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_node_request};
 use super::frame::Frame;
@@ -23,8 +23,8 @@ use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
 use super::{admission, redo, stream, unsupported};
 use crate::service::clients::admission::ConnectionSlot;
-use crate::service::clients::request_stats::CountedRequest;
 use crate::service::clients::pressure::REQUESTS_MAX;
+use crate::service::clients::request_stats::CountedRequest;
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
@@ -164,7 +164,8 @@ impl GrpcSession {
             Ok(message) => message,
             Err(error) => {
                 if !matches!(error, body::BodyError::Disconnected) {
-                    self.gateway.record_malformed_request(self.connection.remote, &error);
+                    self.gateway
+                        .record_malformed_request(self.connection.remote, &error);
                 }
                 return reject_with_status(respond, error.status());
             }
@@ -172,7 +173,8 @@ impl GrpcSession {
         let payload = match Payload::decode(message.bytes.clone()) {
             Ok(payload) => payload,
             Err(error) => {
-                self.gateway.record_malformed_request(self.connection.remote, &error);
+                self.gateway
+                    .record_malformed_request(self.connection.remote, &error);
                 return reject_with_status(respond, INVALID_PAYLOAD_STATUS);
             }
         };
@@ -378,7 +380,10 @@ impl GrpcSession {
         // Cannot overflow, since messages are far smaller than four gigabytes.
         let room = u32::try_from(frame.len().div_ceil(1 << 10)).unwrap_or(u32::MAX);
         let Ok(_room) = self.response_budget.try_acquire_many(room) else {
-            self.gateway.metrics.rejected_requests.fetch_add(1, Ordering::Relaxed);
+            self.gateway
+                .metrics
+                .rejected_requests
+                .fetch_add(1, Ordering::Relaxed);
             self.gateway.log_client_error(
                 self.connection.remote,
                 "response was aborted",

@@ -201,7 +201,10 @@ impl ClientStream {
         });
         match self.decoder.buffered_bytes() {
             ..=UNCOUNTED_BYTES => Ok(()),
-            held => unfinished.reservation.grow_to(held).map_err(StreamEndReason::Malformed),
+            held => unfinished
+                .reservation
+                .grow_to(held)
+                .map_err(StreamEndReason::Malformed),
         }
     }
 

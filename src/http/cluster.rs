@@ -3,8 +3,8 @@
 mod health;
 mod loader;
 mod maintenance;
-mod nodes;
 pub(super) mod monitoring;
+mod nodes;
 mod server_list;
 
 use super::routes::Route;

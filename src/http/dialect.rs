@@ -67,7 +67,9 @@ impl Dialect {
 
     pub(super) fn envelope<T>(self, value: T) -> ResponseEnvelope<T> {
         match self {
-            Dialect::V1Config | Dialect::V1Naming | Dialect::V1 | Dialect::Plain => ResponseEnvelope::Without(value),
+            Dialect::V1Config | Dialect::V1Naming | Dialect::V1 | Dialect::Plain => {
+                ResponseEnvelope::Without(value)
+            }
             Dialect::V1Core | Dialect::V2Core => ResponseEnvelope::Rest(RestResult::ok(value)),
             Dialect::V2 | Dialect::V3 => ResponseEnvelope::Result(ResultV2::ok(value)),
         }
@@ -81,7 +83,9 @@ impl Dialect {
     /// Like [`Dialect::reply`], for a value that is already JSON.
     pub(super) fn reply_json(self, value: Bytes) -> Reply {
         let beginning: &[u8] = match self.envelope(()) {
-            ResponseEnvelope::Without(()) => return reply::reply(StatusCode::OK, Some(self.content_type()), value),
+            ResponseEnvelope::Without(()) => {
+                return reply::reply(StatusCode::OK, Some(self.content_type()), value);
+            }
             ResponseEnvelope::Rest(_) => br#"{"code":200,"message":null,"data":"#,
             ResponseEnvelope::Result(_) => br#"{"code":0,"message":"success","data":"#,
         };

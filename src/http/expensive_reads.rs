@@ -7,10 +7,10 @@ use std::time::Duration;
 use hyper::body::Body as _;
 use serde::Serialize;
 
-use super::response_body::Content;
 use super::guard;
 use super::handler_output::HandlerOutput;
 use super::reply::Reply;
+use super::response_body::Content;
 use super::routes::Call;
 use crate::service::Services;
 use crate::service::clients::admission::RESPONSE_BYTES_PER_COST_UNIT;
@@ -46,11 +46,18 @@ impl Call<'_> {
     }
 
     /// Starts a response only once a permit is available. `bytes` is the maximum memory needed to build it.
-    pub(super) fn run_with_read_permit(&self, bytes: usize, response: HandlerOutput) -> Result<HandlerOutput> {
+    pub(super) fn run_with_read_permit(
+        &self,
+        bytes: usize,
+        response: HandlerOutput,
+    ) -> Result<HandlerOutput> {
         let HandlerOutput::Pending(making) = response else {
             return Ok(response);
         };
-        let (clients, address) = (Arc::clone(&self.services.clients), guard::trusted_client_ip(self.request));
+        let (clients, address) = (
+            Arc::clone(&self.services.clients),
+            guard::trusted_client_ip(self.request),
+        );
         Ok(HandlerOutput::deferred(async move {
             let mut room = clients.expensive_reads.acquire(address, bytes).await?;
             // The work cannot be cancelled, so it runs in its own task, which holds the permit even if the client
@@ -69,7 +76,8 @@ impl Call<'_> {
                 room.shrink_to(length);
                 Ok(reply.map(|content| Content::Counted(Box::new(content), Arc::new(room))))
             });
-            created.await
+            created
+                .await
                 .unwrap_or_else(|error| Err(Error::Internal(error.to_string())))
         }))
     }

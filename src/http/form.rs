@@ -253,7 +253,10 @@ impl<'a> Params<'a> {
 }
 
 /// Parses a number. `kind` is the name of its type in the error, as Nacos writes it.
-pub(super) fn parse_numeric_param<Number: FromStr>(text: &str, kind: &'static str) -> engine::error::Result<Number> {
+pub(super) fn parse_numeric_param<Number: FromStr>(
+    text: &str,
+    kind: &'static str,
+) -> engine::error::Result<Number> {
     text.trim().parse().map_err(|_| Error::Unreadable {
         kind,
         text: text.to_owned(),
@@ -340,7 +343,9 @@ mod tests {
     #[test]
     fn parameter_of_api_version_takes_precedence() {
         let read = |query: &'static str, version| {
-            let params = Params::parse(query.as_bytes(), b"").unwrap().with_api_version(version);
+            let params = Params::parse(query.as_bytes(), b"")
+                .unwrap()
+                .with_api_version(version);
             (
                 params.namespace().map(str::to_owned),
                 params.group().map(str::to_owned),
@@ -365,7 +370,9 @@ mod tests {
     #[test]
     fn repeated_parameter_is_ambiguous() {
         let ambiguous = |query: &'static str| {
-            let params = Params::parse(query.as_bytes(), b"").unwrap().with_api_version(ApiVersion::V3);
+            let params = Params::parse(query.as_bytes(), b"")
+                .unwrap()
+                .with_api_version(ApiVersion::V3);
             params.first_ambiguous_param().map(str::to_owned)
         };
         for clear in [

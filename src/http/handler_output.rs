@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::response_body::AdaptiveBodyWriter;
 use super::dialect::Dialect;
 use super::reply::{self, Reply};
+use super::response_body::AdaptiveBodyWriter;
 use crate::service::Services;
 use engine::error::{Error, Result};
 

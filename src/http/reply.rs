@@ -9,7 +9,7 @@ use http::{HeaderMap, Response, StatusCode};
 use http_body_util::Full;
 use serde::{Serialize, Serializer};
 
-use super::response_body::{Content, ChunkWriter};
+use super::response_body::{ChunkWriter, Content};
 use crate::api_code::truncate_input;
 
 /// A response that has not been sent yet.

@@ -141,9 +141,7 @@ impl Request {
     pub(super) fn notification_address(&self, claimed: &str) -> IpAddr {
         match self.proxying {
             ProxyInfo::Forwarded(address) => address,
-            ProxyInfo::Nat => {
-                domain::model::address::parse_ip(claimed.trim()).unwrap_or(self.peer.ip())
-            }
+            ProxyInfo::Nat => domain::model::address::parse_ip(claimed.trim()).unwrap_or(self.peer.ip()),
             ProxyInfo::Unchecked | ProxyInfo::Direct => self.peer.ip(),
         }
     }

@@ -13,9 +13,9 @@ pub mod cluster_wide;
 pub mod connection_credentials;
 pub mod effective_permissions;
 pub mod external_accounts;
-mod login_limiter;
 mod local_commands;
 mod local_tokens;
+mod login_limiter;
 pub mod logins;
 mod passwords;
 mod permissions;
@@ -32,9 +32,9 @@ use std::time::Duration;
 
 pub use crate::service::base::caller::{ApiArea, Identity};
 use crate::service::base::caller::{Authorization, LoginRequirement};
-use crate::service::base::read_index::ReadIndexBatcher;
-use crate::service::base::log::ReplicatedLog;
 use crate::service::base::dependencies::SharedDependencies;
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::read_index::ReadIndexBatcher;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{

@@ -352,7 +352,10 @@ impl ActivityFilter {
             && subject.is_some_and(|(group, _)| group == mcp::MCP_ENDPOINT_GROUP);
         (!is_made || !self.audit.target.is_blank())
             && self.audit.matches(&row.user, &row.action, &row.target, row.at_ms)
-            && texts.into_iter().chain(name).any(|text| self.search.matches(text))
+            && texts
+                .into_iter()
+                .chain(name)
+                .any(|text| self.search.matches(text))
             && namespace.is_none_or(|wanted| change.namespace_id.as_deref() == Some(wanted))
             && (self.kinds.is_empty() || self.kinds.contains(&change.kind))
             && (self.name.is_none() || self.name == *name)

@@ -33,8 +33,8 @@ pub use self::mcp::{McpClientKind, McpServers, ServerJson};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::resources::{AiResourceIndex, AiResources};
 pub use self::store::{AiStore, parse_namespace};
-use super::base::readiness::Readiness;
 use super::base::dependencies::SharedDependencies;
+use super::base::readiness::Readiness;
 use domain::ai::Object;
 use engine::error::{Error, Result};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::access::tokens::constant_time_eq;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::dependencies::SharedDependencies;
 use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;

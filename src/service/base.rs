@@ -2,13 +2,13 @@
 
 pub(super) mod bugs;
 pub mod caller;
+pub(super) mod dependencies;
 pub(super) mod documents;
 pub mod failure_log;
-pub(crate) mod read_index;
 pub mod log;
 pub mod node;
 pub(super) mod outcome;
+pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;
-pub(super) mod dependencies;
 pub mod wall_clock;

@@ -3,12 +3,12 @@
 //! well.
 
 pub mod admission;
-pub mod request_stats;
 pub mod expensive_reads;
 pub mod limits;
 pub mod pressure;
 pub mod processes;
 mod recent_disconnects;
+pub mod request_stats;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -19,15 +19,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::admission::Admission;
-use self::request_stats::ClientRequestStats;
 use self::expensive_reads::ExpensiveReadLimiter;
 use self::limits::Limits;
 use self::processes::ClientProcess;
 use self::recent_disconnects::RecentDisconnects;
+use self::request_stats::ClientRequestStats;
 use super::base::bugs;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::dependencies::SharedDependencies;
 use super::metrics::Metrics;
 pub use super::peer_queries::ClientMetricsRequest;
 use super::peer_queries::{PeerQuerier, PeerQuery};

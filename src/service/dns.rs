@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::access::{Access, ApiArea};
-use super::base::readiness::Readiness;
 use super::base::dependencies::SharedDependencies;
+use super::base::readiness::Readiness;
 use super::naming::ServiceRegistry;
 use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};

@@ -213,7 +213,9 @@ impl Services {
                 }
             }
             let pushes = &self.operation.metrics.grpc.pushes;
-            pushes.retried.fetch_add(teller.outbox.take_retry_count(), Relaxed);
+            pushes
+                .retried
+                .fetch_add(teller.outbox.take_retry_count(), Relaxed);
             let rest_ends = teller.outbox.next_deadline();
             tokio::select! {
                 marks = watch.watcher.wait_for_changes() => {

@@ -155,16 +155,7 @@ impl Importer {
             let is_agreed =
                 done.outcome != Outcome::Refused && (is_written || self.local_md5(&key) == Some(md5));
             let md5s = BaseMd5s::with_same_md5(md5);
-            is_agreed.then(|| {
-                (
-                    key.clone(),
-                    Some(SyncBaseEntry {
-                        key,
-                        md5s,
-                        registry,
-                    }),
-                )
-            })
+            is_agreed.then(|| (key.clone(), Some(SyncBaseEntry { key, md5s, registry })))
         });
         self.follow.store_base(md5s.collect()).await?;
         Ok(done)

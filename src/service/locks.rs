@@ -13,9 +13,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::outcome::unexpected_outcome_error;
-use super::base::dependencies::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
 use domain::state::{Command, Event, Feature, Outcome, Reader};
@@ -128,7 +128,11 @@ impl TrackedLock {
         holder
             .chain(waiters)
             .chain(offer)
-            .filter(move |(step, lasts)| self.applied_at.get(step).is_some_and(|heard| now >= *heard + *lasts))
+            .filter(move |(step, lasts)| {
+                self.applied_at
+                    .get(step)
+                    .is_some_and(|heard| now >= *heard + *lasts)
+            })
             .map(|(step, _)| step)
     }
 }
@@ -230,7 +234,11 @@ impl AppliedLocks {
     pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
         let (now, known) = (clock::now(), self.lock_table());
         let over = known.locks.iter();
-        let over = over.flat_map(|(key, tracked)| tracked.expired_leases_and_waits(now).map(|step| (key.clone(), step)));
+        let over = over.flat_map(|(key, tracked)| {
+            tracked
+                .expired_leases_and_waits(now)
+                .map(|step| (key.clone(), step))
+        });
         over.take(count).collect()
     }
 

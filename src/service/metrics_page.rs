@@ -56,8 +56,16 @@ impl Services {
         );
         self.render_push_metrics(&mut page);
         DnsMetrics::render(self.naming.dns.as_ref().map(|dns| &*dns.counters), &mut page);
-        page.add_integer(&names::REFUSABLE, &[], self.access.unauthorized_requests.would_reject_count());
-        page.add_integer(&names::REFUSED, &[], self.access.unauthorized_requests.rejected_count());
+        page.add_integer(
+            &names::REFUSABLE,
+            &[],
+            self.access.unauthorized_requests.would_reject_count(),
+        );
+        page.add_integer(
+            &names::REFUSED,
+            &[],
+            self.access.unauthorized_requests.rejected_count(),
+        );
         let max = self.clients.request_stats.max_per_second(clock::now());
         page.add_number(&names::BUSIEST_CLIENT, &[], max);
         self.clients.admission.render_metrics(&mut page);

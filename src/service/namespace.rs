@@ -6,9 +6,9 @@ pub mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::dependencies::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};

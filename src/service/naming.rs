@@ -24,9 +24,9 @@ use bytes::Bytes;
 
 use self::switches::SwitchStore;
 use super::base::bugs;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::readiness::Readiness as LogReadiness;
-use super::base::dependencies::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, Kind, Metadata, Registry};
@@ -404,9 +404,9 @@ impl ServiceRegistry {
             OperationResult::NotExecuted => Err(Error::Unavailable(
                 "the service registry on this node is starting".to_owned(),
             )),
-            done @ (OperationResult::Success | OperationResult::Beat { .. } | OperationResult::UnknownBeat) => {
-                Ok(done)
-            }
+            done @ (OperationResult::Success
+            | OperationResult::Beat { .. }
+            | OperationResult::UnknownBeat) => Ok(done),
         }
     }
 

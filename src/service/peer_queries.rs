@@ -388,7 +388,10 @@ impl PeerQuerier {
         let responses = self
             .query_selected(question, |member| connected.contains(&member.id.0))
             .await;
-        responses.into_iter().filter_map(|(_, response)| response).collect()
+        responses
+            .into_iter()
+            .filter_map(|(_, response)| response)
+            .collect()
     }
 
     /// Sends a query to the connected members and ignores their responses.

@@ -12,9 +12,9 @@ pub use self::scheduled::{ScheduleWaker, run_proposal_cleanup, run_scheduled_pub
 pub use self::views::{ApprovalRulesView, ListedProposal};
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::dependencies::SharedDependencies;
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, StepChange, StepPrecondition};
@@ -122,7 +122,9 @@ impl Proposals {
         self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
         self.check_changes_locally_owned(caller, &proposed)?;
         let Some(known) = known else {
-            return self.prepare_new_proposal(caller, &mut change.edit, proposed).await;
+            return self
+                .prepare_new_proposal(caller, &mut change.edit, proposed)
+                .await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
             // The permissions were checked for the contents of this revision.

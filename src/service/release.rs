@@ -22,10 +22,10 @@ use self::model::ReleaseEntryKind;
 pub use self::model::{Publication, Release};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::outcome::{table_read_error, unexpected_outcome_error};
 use super::base::release_options::ProposalOptions;
-use super::base::dependencies::SharedDependencies;
 use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
@@ -188,7 +188,9 @@ impl Releases {
             self.log
                 .require_feature(Feature::ConfigBatches, "changes to several configs together need")?;
         }
-        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_)) {
+        if release.steps.len() > BATCH_STEPS_MAX
+            && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_))
+        {
             return Err(Error::TooLarge(format!(
                 "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
                 release.steps.len()

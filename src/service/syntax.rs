@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::documents::Documents;
 use super::base::log::ReplicatedLog;
 use super::base::outcome::table_read_error;
-use super::base::dependencies::SharedDependencies;
 use super::namespace::Namespaces;
 use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};

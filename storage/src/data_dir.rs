@@ -18,7 +18,7 @@ use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal;
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{LogCheckpoint, CheckpointFile, CheckpointSlots};
+use crate::mark::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::space::{DiskBudget, statvfs};
 use crate::table::{Tables, TablesContext};
@@ -291,7 +291,9 @@ impl DataDir {
     /// The node's identity from the file `mark`, or from the FORMAT file if that is unreadable.
     pub fn identity(&self) -> Option<(NodeId, Incarnation, Option<ClusterId>)> {
         match (self.slots, self.format) {
-            (CheckpointSlots::Read { mark, .. }, _) => Some((mark.node_id, mark.incarnation, mark.cluster_id)),
+            (CheckpointSlots::Read { mark, .. }, _) => {
+                Some((mark.node_id, mark.incarnation, mark.cluster_id))
+            }
             (_, Some(format)) => Some((format.node_id, format.incarnation, Some(format.cluster_id))),
             _ => None,
         }

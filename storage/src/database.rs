@@ -153,12 +153,17 @@ impl DatabaseScan {
 
     /// Checks that this process has write permission for every path that fjall writes to.
     pub(crate) fn check_permissions(&self) -> Result<(), StorageError> {
-        self.writable_paths.iter().try_for_each(|path| check_writable(path))
+        self.writable_paths
+            .iter()
+            .try_for_each(|path| check_writable(path))
     }
 
     /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the trailer of each
     /// table, and all of fjall's small internal tables.
-    pub(crate) fn with_quick_checks(dir: &Path, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
+    pub(crate) fn with_quick_checks(
+        dir: &Path,
+        database: DatabaseKind,
+    ) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::scan_directory(dir, database)?;
         for table in &survey.tables {
             let is_own = table
@@ -185,7 +190,11 @@ impl DatabaseScan {
 
     /// Moves all files that fjall would delete or fail on out of the directory, and writes the missing constant files.
     /// Orphaned files remain in the data directory until [`dispose_of_orphans`].
-    pub(crate) fn prepare_for_open(&self, paths: &Paths, findings: &mut Vec<RecoveryFinding>) -> Result<(), StorageError> {
+    pub(crate) fn prepare_for_open(
+        &self,
+        paths: &Paths,
+        findings: &mut Vec<RecoveryFinding>,
+    ) -> Result<(), StorageError> {
         for stray in &self.strays {
             let moved = dir::move_to_quarantine(paths, stray)?;
             findings.extend(moved.map(|moved| RecoveryFinding::Stray {

@@ -303,7 +303,9 @@ impl Format {
         let node_id = field("node").and_then(|value| value.parse().ok());
         let incarnation = field("incarnation").and_then(|value| value.parse().ok());
         let (Some(cluster_id), Some(node_id), Some(incarnation)) = (cluster_id, node_id, incarnation) else {
-            return Err(damaged("the cluster, node or incarnation line is missing or invalid"));
+            return Err(damaged(
+                "the cluster, node or incarnation line is missing or invalid",
+            ));
         };
         let format = Format {
             version,

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Term};
 
-use crate::error_hints::{self, DatabaseError};
 use crate::codec::CodecError;
+use crate::error_hints::{self, DatabaseError};
 use crate::space::{InsufficientSpace, is_disk_full_error};
 
 /// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are fatal: the

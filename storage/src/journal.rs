@@ -111,7 +111,11 @@ pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) -
 }
 
 /// Continues a scan with the bytes that follow its intact batches.
-fn continue_scan<'a>(mut scan: JournalScan, bytes: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) -> JournalScan {
+fn continue_scan<'a>(
+    mut scan: JournalScan,
+    bytes: &'a [u8],
+    on_item: &mut dyn FnMut(BatchItem<'a>),
+) -> JournalScan {
     let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();

@@ -23,8 +23,8 @@ use raft::{Checksum, Entry, EntryId, Index, LogBase, Term};
 use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
-use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::fjall_internals::{self, Tree};
+use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::{codec, database, journal};
 pub(crate) use chain::LogScan;
 

@@ -188,7 +188,9 @@ impl CheckpointSlots {
     pub fn read(path: &Path) -> Result<CheckpointSlots, StorageError> {
         let bytes = match std::fs::read(path) {
             Ok(bytes) => bytes,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(CheckpointSlots::Missing),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                return Ok(CheckpointSlots::Missing);
+            }
             Err(error) => return Err(StorageError::file("cannot read", path, error)),
         };
         Ok(CheckpointSlots::parse(&bytes))
@@ -225,7 +227,11 @@ pub(crate) struct CheckpointFile {
 
 impl CheckpointFile {
     /// Creates the log checkpoint file with both slots, and syncs it and its directory.
-    pub(crate) fn create(path: &Path, mark: LogCheckpoint, faults: &Faults) -> Result<CheckpointFile, StorageError> {
+    pub(crate) fn create(
+        path: &Path,
+        mark: LogCheckpoint,
+        faults: &Faults,
+    ) -> Result<CheckpointFile, StorageError> {
         let error = |source| StorageError::file("cannot create", path, source);
         let file = OpenOptions::new()
             .read(true)

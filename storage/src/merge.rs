@@ -213,7 +213,10 @@ impl Store {
 
     /// Estimates the output size of a full merge by scanning all rows. Reuses the last estimate if nothing
     /// has changed.
-    fn estimate_full_merge(&self, last: Option<FullMergeEstimate>) -> Result<FullMergeEstimate, StorageError> {
+    fn estimate_full_merge(
+        &self,
+        last: Option<FullMergeEstimate>,
+    ) -> Result<FullMergeEstimate, StorageError> {
         let manifest = self.tree.manifest_number();
         let (gathered, snapshot) = self.view();
         let index = gathered.applied.id.index;

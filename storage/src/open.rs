@@ -35,7 +35,7 @@ use crate::finding::RecoveryFinding;
 use crate::hard_state::HardStateRecord;
 use crate::journal::DatabaseKind;
 use crate::log::{LogReader, WalChange};
-use crate::mark::{LogCheckpoint, CheckpointFile, CheckpointSlots};
+use crate::mark::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::membership::{self, Memberships};
 use crate::metrics::WriterMetrics;
 use crate::snapshot::Snapshots;
@@ -120,7 +120,8 @@ impl OpenContext {
         }
         let memberships = membership::load(&folder.paths.members_file())?.unwrap_or_default();
         let mut findings = Vec::new();
-        let (mark, mark_file, one_slot_bad) = load_checkpoint_file(&folder, mode, &memberships, &mut findings)?;
+        let (mark, mark_file, one_slot_bad) =
+            load_checkpoint_file(&folder, mode, &memberships, &mut findings)?;
         if folder.format.is_none() {
             findings.push(RecoveryFinding::FormatRestored);
         }
@@ -227,7 +228,8 @@ impl OpenContext {
         }
         for keyspace in &found.without_manifest {
             if Manifest::restore_current_file(keyspace)? {
-                self.findings.push(RecoveryFinding::Rewritten(keyspace.join("current")));
+                self.findings
+                    .push(RecoveryFinding::Rewritten(keyspace.join("current")));
             }
         }
         scan_database(&self.data_dir.paths, database)
@@ -260,7 +262,8 @@ impl OpenContext {
         let removed = log.wal.indices_after_index(last)?;
         if !removed.is_empty() {
             let count = removed.len();
-            self.findings.push(RecoveryFinding::EntriesRemoved { after: last, count });
+            self.findings
+                .push(RecoveryFinding::EntriesRemoved { after: last, count });
             // After corruption, these entries may be the only copy of acknowledged writes.
             if let Some(reason) = self.reason.clone() {
                 return Ok((self.rewrite_log(log, &change, reason)?, hard_state));
@@ -318,7 +321,12 @@ impl OpenContext {
     }
 
     /// Records the new boot number and starts all storage components (step 7 in the module documentation).
-    fn finish(mut self, log: RecoveredLog, tables: Tables, hard_state: HardState) -> Result<OpenedStorage, OpenError> {
+    fn finish(
+        mut self,
+        log: RecoveredLog,
+        tables: Tables,
+        hard_state: HardState,
+    ) -> Result<OpenedStorage, OpenError> {
         let memberships = self.store_memberships(&log)?;
         let last = log.last();
         let snapshot = if log.restart {
@@ -338,7 +346,12 @@ impl OpenContext {
         self.mark_file.write_both_slots(mark)?;
         let cluster_id = self.restore_format_file()?;
         let paths = &self.data_dir.paths;
-        let is_moved = |it: &RecoveryFinding| matches!(it, RecoveryFinding::StateMoved { .. } | RecoveryFinding::LogMoved { .. });
+        let is_moved = |it: &RecoveryFinding| {
+            matches!(
+                it,
+                RecoveryFinding::StateMoved { .. } | RecoveryFinding::LogMoved { .. }
+            )
+        };
         database::dispose_of_orphans(
             paths,
             self.reason.is_none() && !self.findings.iter().any(is_moved),

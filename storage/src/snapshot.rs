@@ -209,7 +209,9 @@ impl Snapshots {
             unchecked_bytes += (key.len() + value.len()) as u64;
             if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
                 // Recheck the free space, because other components write to the same disk.
-                self.0.disk_budget.check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
+                self.0
+                    .disk_budget
+                    .check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
             writer.write_row(key, value).map_err(error)
@@ -473,7 +475,9 @@ impl SnapshotReceiver {
             checksum: self.meta.checksum,
         };
         if stream.log_position() != point || stream.configuration() != &self.meta.configuration {
-            return Err(damaged("the snapshot header does not match the expected metadata"));
+            return Err(damaged(
+                "the snapshot header does not match the expected metadata",
+            ));
         }
         Ok(())
     }

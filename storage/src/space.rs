@@ -338,7 +338,9 @@ impl SpaceMonitor {
 
     /// Free space below which writes are rejected: the reserve plus the size written by the next merge.
     pub(crate) fn required_free_bytes(&self) -> u64 {
-        self.last_measurement.reserve_bytes.saturating_add(self.last_measurement.needed_bytes)
+        self.last_measurement
+            .reserve_bytes
+            .saturating_add(self.last_measurement.needed_bytes)
     }
 }
 

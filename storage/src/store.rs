@@ -375,8 +375,8 @@ impl Store {
         if self.disk_budget.is_low_on_space() {
             WRITE_BUFFER_BYTES * LOW_SPACE_FACTOR
         } else {
-            let part =
-                usize::try_from(self.disk_budget.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
+            let part = usize::try_from(self.disk_budget.last_free_bytes() / FREE_SPACE_DIVISOR)
+                .unwrap_or(usize::MAX);
             part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * FLUSH_BACKLOG_FACTOR)
         }
     }
@@ -581,8 +581,8 @@ impl Store {
             }
             // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
             // the space for their merge.
-            let must_merge =
-                can_merge && (levels.is_merge_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
+            let must_merge = can_merge
+                && (levels.is_merge_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
             self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
@@ -777,7 +777,9 @@ impl BufferState {
 
     /// Returns whether flushing lags behind the commits.
     fn is_flush_lagging(&self) -> bool {
-        self.flushing.is_some() && self.active_bytes >= THROTTLE_THRESHOLD_BYTES && self.flush_blocked.is_none()
+        self.flushing.is_some()
+            && self.active_bytes >= THROTTLE_THRESHOLD_BYTES
+            && self.flush_blocked.is_none()
     }
 
     fn check_not_failed(&mut self) -> Result<(), StorageError> {

@@ -48,7 +48,10 @@ impl WatermarkFile {
     /// The file cannot be read or is corrupt.
     pub fn load(&self) -> Result<Option<Watermark>, StorageError> {
         let damaged = || {
-            let source = io::Error::new(io::ErrorKind::InvalidData, "the timestamp high-water mark file is corrupt");
+            let source = io::Error::new(
+                io::ErrorKind::InvalidData,
+                "the timestamp high-water mark file is corrupt",
+            );
             StorageError::file("cannot read", &self.0, source)
         };
         dir::read(&self.0)?

@@ -213,10 +213,7 @@ impl WriteBuffer {
         let rows = self.read();
         let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
         // The hash function is randomly seeded, so the iteration order is independent of the keys.
-        (
-            rows.newest.iter().take(max).map(key).collect(),
-            rows.newest.len(),
-        )
+        (rows.newest.iter().take(max).map(key).collect(), rows.newest.len())
     }
 
     /// Returns all buffered changes in key order.

@@ -51,7 +51,7 @@ use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{LogCheckpoint, CheckpointFile};
+use crate::mark::{CheckpointFile, LogCheckpoint};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
@@ -134,9 +134,9 @@ impl SnapshotRejection {
             StorageError::InsufficientSpace(no_room) => Ok(SnapshotRejection::InsufficientSpace(no_room)),
             // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
             // without data loss.
-            error if error.is_disk_full() => Ok(SnapshotRejection::InsufficientSpace(InsufficientSpace::disk_full(
-                chunk.meta.size_bytes - chunk.offset,
-            ))),
+            error if error.is_disk_full() => Ok(SnapshotRejection::InsufficientSpace(
+                InsufficientSpace::disk_full(chunk.meta.size_bytes - chunk.offset),
+            )),
             error => Err(error),
         }
     }
@@ -321,7 +321,11 @@ impl<'a> Writer<'a> {
             _verifying: state.tables.verifier().start()?,
             receiving: None,
             cleaner: Cleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
-                StorageError::file("cannot start the log cleaner thread for", &state.members_path, source)
+                StorageError::file(
+                    "cannot start the log cleaner thread for",
+                    &state.members_path,
+                    source,
+                )
             })?,
             unmarked_bytes: 0,
             marked_at: Instant::now(),

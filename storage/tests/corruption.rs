@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Persist, Term};
 use storage::journal::{DatabaseKind, JournalScan, scan, scan_journals};
-use storage::mark::{SLOT_BYTES, SLOT_STRIDE, CheckpointSlots};
-use storage::{RecoveryFinding, OpenError};
+use storage::mark::{CheckpointSlots, SLOT_BYTES, SLOT_STRIDE};
+use storage::{OpenError, RecoveryFinding};
 
 use crate::support::{
     Node, copy_directory, init_data_dir, newest_journal, open, options, read_without_trailing_zeros,
@@ -418,7 +418,8 @@ fn suspected_data_loss_is_persisted_before_truncation() {
     let log = seen.clone();
     let faults = storage::fault::Faults::new(move |point| {
         if point == storage::fault::FailPoint::JournalCut {
-            let CheckpointSlots::Read { mark, .. } = CheckpointSlots::read(&path.join("mark")).unwrap() else {
+            let CheckpointSlots::Read { mark, .. } = CheckpointSlots::read(&path.join("mark")).unwrap()
+            else {
                 panic!("no mark")
             };
             log.lock().unwrap().push(mark.suspicion);
@@ -476,7 +477,10 @@ fn single_node_starts_once_newest_log_is_restored() {
         whole.clone_from(bytes);
         bytes.truncate(third);
     });
-    assert!(matches!(open(dir.path()), Err(OpenError::SingleNodeSuspect { .. })));
+    assert!(matches!(
+        open(dir.path()),
+        Err(OpenError::SingleNodeSuspect { .. })
+    ));
     write_sparse(&dir.path().join("wal").join(&sample.journal), &whole, 64 << 20);
     let recovered = open(dir.path()).unwrap().recovered;
     assert_eq!((recovered.suspicion, recovered.last.index), (None, Index(13)));

@@ -84,7 +84,10 @@ fn check_crash_image(image: &CrashImage, name: &str) {
         let node = Node::start(opened);
         let first = node.reader.first_index().0;
         for (index, payload) in &image.acknowledged.entries {
-            let may_be_cut = image.acknowledged.truncating_from.is_some_and(|from| *index >= from);
+            let may_be_cut = image
+                .acknowledged
+                .truncating_from
+                .is_some_and(|from| *index >= from);
             if *index < first || may_be_cut {
                 continue;
             }
@@ -462,7 +465,8 @@ fn both_copies_of_vote_are_durable_before_sending() {
     copy_directory(dir.path(), &album.path().join("answered"));
     node.close();
     let answered = album.path().join("answered");
-    let Ok(storage::mark::CheckpointSlots::Read { mark, .. }) = storage::mark::CheckpointSlots::read(&answered.join("mark"))
+    let Ok(storage::mark::CheckpointSlots::Read { mark, .. }) =
+        storage::mark::CheckpointSlots::read(&answered.join("mark"))
     else {
         panic!("no mark");
     };

@@ -204,7 +204,10 @@ fn corrupt_manifest_is_detected_before_fjall_reads_it() {
                     let place = format!("{}/{file}, byte {byte}", directory.display());
                     assert_eq!(opened.recovered.suspicion.is_some(), is_suspect, "{place}");
                     let moved = |finding: &RecoveryFinding| {
-                        matches!(finding, RecoveryFinding::LogMoved { .. } | RecoveryFinding::StateMoved { .. })
+                        matches!(
+                            finding,
+                            RecoveryFinding::LogMoved { .. } | RecoveryFinding::StateMoved { .. }
+                        )
                     };
                     assert!(opened.findings.iter().any(moved), "{place}");
                 }

@@ -170,7 +170,10 @@ fn flush_that_fills_volume_is_cleaned_up_and_retried() {
     });
     let mut node = Node::open_with_faults(dir.path(), faults);
     (0..20).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
-    assert!(matches!(node.tables.sync(), Err(StorageError::InsufficientSpace(_))));
+    assert!(matches!(
+        node.tables.sync(),
+        Err(StorageError::InsufficientSpace(_))
+    ));
     wait_until("the unfinished table is gone", || {
         allocated_bytes(&dir.path().join("state")) < MIB
     });
@@ -229,7 +232,10 @@ fn snapshot_without_space_is_neither_created_nor_received() {
     let created = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]));
-    assert!(matches!(created, Err(StorageError::InsufficientSpace(_))), "{created:?}");
+    assert!(
+        matches!(created, Err(StorageError::InsufficientSpace(_))),
+        "{created:?}"
+    );
     assert_eq!(unfinished_files(dir.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut node);
 }
@@ -291,7 +297,10 @@ fn delete_until_rejected(node: &mut Node) -> u64 {
     for row in 0..255 {
         apply(node, row, None);
         if let Err(rejected) = node.tables.sync() {
-            assert!(matches!(rejected, StorageError::InsufficientSpace(_)), "{rejected}");
+            assert!(
+                matches!(rejected, StorageError::InsufficientSpace(_)),
+                "{rejected}"
+            );
             return row + 1;
         }
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use raft::{Index, Persist};
 use storage::recover::{accept_loss, inspect, is_data_intact, unquarantine};
-use storage::{DataDir, RecoveryFinding, OpenError, Options, Table};
+use storage::{DataDir, OpenError, Options, RecoveryFinding, Table};
 
 use crate::support::{
     CLUSTER, INCARNATION, NODE, Node, copy_directory, incompressible_bytes, init_data_dir, members, open,
@@ -260,7 +260,10 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
     .unwrap_err();
     assert!(matches!(unknown, OpenError::NotQuarantined { .. }), "{unknown}");
     let damaged = unquarantine(dir.path(), &[], storage::StateLayout::default()).unwrap_err();
-    assert!(matches!(damaged, OpenError::QuarantineCorrupt { .. }), "{damaged}");
+    assert!(
+        matches!(damaged, OpenError::QuarantineCorrupt { .. }),
+        "{damaged}"
+    );
     let back = unquarantine(
         dir.path(),
         &inspect(dir.path()).unwrap().quarantined_names,
@@ -312,7 +315,10 @@ fn single_node_runs_with_bit_flip_and_can_discard_only_that_block() {
         },
     )
     .unwrap_err();
-    assert!(matches!(rejected, OpenError::NoSalvage { table: 1 }), "{rejected}");
+    assert!(
+        matches!(rejected, OpenError::NoSalvage { table: 1 }),
+        "{rejected}"
+    );
     assert!(inspect(dir.path()).unwrap().quarantined_names.is_empty());
 
     let report = accept_loss(
@@ -324,7 +330,10 @@ fn single_node_runs_with_bit_flip_and_can_discard_only_that_block() {
     )
     .unwrap();
     assert!(
-        matches!(report.findings[0], RecoveryFinding::RowsLost { table: "rows", .. }),
+        matches!(
+            report.findings[0],
+            RecoveryFinding::RowsLost { table: "rows", .. }
+        ),
         "{report}"
     );
     assert!(is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());

@@ -3,8 +3,8 @@
 //! Each test compares the observed behavior with the declarations in `domain::kinds`, and with a table in
 //! `tests/fixtures`.
 
-mod samples;
 mod sample_server;
+mod samples;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -19,8 +19,8 @@ use serde_json::json;
 use support::accounts::{assert_matches_fixture, create_user};
 use support::wait::wait_until;
 
-use samples::{ExistenceCheck, sample};
 use sample_server::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
+use samples::{ExistenceCheck, sample};
 
 const SOURCE_NAMESPACE: &str = "source";
 
@@ -154,7 +154,8 @@ async fn each_kind_requires_permission_and_is_audited() {
             .filter(|(number, _)| *number > newest);
         let actions: BTreeSet<_> = rows.map(|(_, action)| action).collect();
         let is_listed = |name: &String| kind.audit_actions().iter().any(|action| action.name() == name);
-        let is_correct = actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
+        let is_correct =
+            actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
         let cell = actions.into_iter().reduce(|all, one| format!("{all}, {one}"));
         table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_correct);
     }

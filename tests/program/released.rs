@@ -82,7 +82,9 @@ fn assert_restores_intact(release: &str, backup: &str) {
         webhook["isOn"] = false.into();
     }
     for list in ["level 3 proposals", "level 4 ended proposals"] {
-        let proposals = stored.get_mut(list).and_then(|response| response[1].as_array_mut());
+        let proposals = stored
+            .get_mut(list)
+            .and_then(|response| response[1].as_array_mut());
         for scheduled in proposals
             .into_iter()
             .flatten()

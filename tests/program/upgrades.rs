@@ -227,7 +227,10 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
     for path in ["/v3/client/cs/config", "/v3/admin/cs/config"] {
         let response = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
         let response: Value = serde_json::from_str(&response.body).expect("JSON");
-        assert_eq!(response["data"]["content"], stored["config team-a/1"][1], "{path}");
+        assert_eq!(
+            response["data"]["content"], stored["config team-a/1"][1],
+            "{path}"
+        );
     }
     node.stop();
 }

@@ -550,7 +550,11 @@ async fn draft_is_visible_only_to_operators_until_submitted() {
         400
     );
 
-    let submitted = response_data(&server.post(&format!("{MCP_PATH}/submit"), &encode_form(&[name])).await);
+    let submitted = response_data(
+        &server
+            .post(&format!("{MCP_PATH}/submit"), &encode_form(&[name]))
+            .await,
+    );
     assert_eq!(
         (&submitted["status"], &submitted["latest"]),
         (&json!("online"), &json!(true))

@@ -319,9 +319,12 @@ async fn private_entry_is_indistinguishable_from_missing() {
                     .map(|it| (it, name))
                     .to_vec();
                 fields.extend([("basedOnVersion", "0.0.1"), ("keep", "1")]);
-                let response = AiClient { server: &server, token }
-                    .send(verb, &path.replace("NAME", name), &fields)
-                    .await;
+                let response = AiClient {
+                    server: &server,
+                    token,
+                }
+                .send(verb, &path.replace("NAME", name), &fields)
+                .await;
                 responses.push((response.status, response.body.replace(name, "NAME")));
             }
             assert!(
@@ -408,7 +411,10 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
     let rejected = stranger
         .release("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
         .await;
-    assert!(rejected.body.contains("proposals require a login"), "{rejected:?}");
+    assert!(
+        rejected.body.contains("proposals require a login"),
+        "{rejected:?}"
+    );
     let offered = stranger
         .request_data("GET", "/nacos/v3/client/ai/capabilities", &[])
         .await;

@@ -13,8 +13,8 @@ use serde_json::Value;
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use support::accounts::{assert_matches_fixture, create_user, token};
-use support::mock_ldap::MockDirectory;
 use support::grpc_node::Client;
+use support::mock_ldap::MockDirectory;
 use support::test_server::{HttpResponse, TestServer};
 
 const APPROVAL_REQUIRED_MESSAGE: &str = "others must approve this change first";
@@ -364,7 +364,12 @@ fn classify_outcome(response: &str, is_changed: bool) -> &'static str {
 }
 
 /// Runs a config command as a CLI user would.
-async fn run_config_command(server: &TestServer, dir: &str, token: Option<&str>, arguments: &[&str]) -> String {
+async fn run_config_command(
+    server: &TestServer,
+    dir: &str,
+    token: Option<&str>,
+    arguments: &[&str],
+) -> String {
     let address = server.address();
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     command

@@ -119,7 +119,11 @@ async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
             .await
             .expect("an open connection");
         let next = read_response(&mut socket).await;
-        assert_eq!((next.status, next.body.as_str()), (200, "OK"), "after {response:?}");
+        assert_eq!(
+            (next.status, next.body.as_str()),
+            (200, "OK"),
+            "after {response:?}"
+        );
     }
     response
 }
@@ -169,7 +173,10 @@ fn every_route_has_bad_input_cases() {
         .iter()
         .map(|route| (route.method.as_str(), route.path))
         .collect();
-    let rows: Vec<_> = all_route_cases().iter().map(|row| (row.method, row.path)).collect();
+    let rows: Vec<_> = all_route_cases()
+        .iter()
+        .map(|row| (row.method, row.path))
+        .collect();
     let unique: BTreeSet<_> = rows.iter().copied().collect();
     assert_eq!(rows.len(), unique.len(), "two rows for one route");
     assert_eq!(
@@ -246,12 +253,19 @@ async fn malformed_requests_are_reported_and_change_nothing() {
                     .any(|part| part.ends_with(input) && part[0] == b'?');
                 if is_in_line && !input.is_ascii() {
                     // Without a valid request line, hyper rejects the request before the server determines the route.
-                    assert_eq!((response.status, response.header("connection")), (400, Some("close")));
+                    assert_eq!(
+                        (response.status, response.header("connection")),
+                        (400, Some("close"))
+                    );
                 } else {
                     assert_error_response(&row, &shown, &response, 400, text);
                     let coded = serde_json::from_str::<serde_json::Value>(&response.body)
                         .is_ok_and(|body| body["code"] == 20_002);
-                    assert_eq!(coded, error_format(row.path) == ErrorFormat::Coded, "{response:?}");
+                    assert_eq!(
+                        coded,
+                        error_format(row.path) == ErrorFormat::Coded,
+                        "{response:?}"
+                    );
                 }
             }
         }
@@ -450,7 +464,11 @@ async fn errors_truncate_echoed_input() {
     {
         for name in names {
             let input = format!("{name}={large}&{rest}");
-            let response = send(&server, &request_with_query(row.method, row.path, input.as_bytes())).await;
+            let response = send(
+                &server,
+                &request_with_query(row.method, row.path, input.as_bytes()),
+            )
+            .await;
             let is_short = response.status < 400 || response.body.len() < 4_096;
             assert!(
                 is_short,

@@ -15,7 +15,9 @@ mod replay;
 use serde_json::Value;
 
 use self::diff::{RecordedResponse, Strictness, diff};
-use self::known_differences::{ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS};
+use self::known_differences::{
+    ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS,
+};
 use self::replay::{Case, ReplayPass};
 
 /// Recorded requests with their responses.
@@ -198,7 +200,8 @@ async fn replay_suite(
         let mut strict = diff(&case, recorded, &response, Strictness::Strict);
         strict.retain(|difference| !is_field_of_newer_nacos(&case, difference));
         let unlisted = strict.iter().filter_map(|difference| extra_field(difference));
-        let unlisted = unlisted.filter(|field| !is_allowed_extra_field(&case, field) && response.status < 400);
+        let unlisted =
+            unlisted.filter(|field| !is_allowed_extra_field(&case, field) && response.status < 400);
         failures.extend(unlisted.map(|field| {
             format!(
                 "{} {}: the field {field} is not in EXTRA",

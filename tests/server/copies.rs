@@ -247,7 +247,8 @@ async fn copies_preserve_empty_attribute_values() {
     let original = shop.content_and_attributes("from").await;
     let texts = ["schema", "desc", "use"].map(|name| original.1[name].clone());
     assert_eq!(texts, [json!(""), json!(""), Value::Null]);
-    shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to").await;
+    shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to")
+        .await;
     assert_eq!(shop.content_and_attributes("to").await, original, "clone");
     let file = shop
         .send("GET", "/v3/admin/cs/config/export", &config_key_params("from"))
@@ -305,7 +306,10 @@ async fn every_copy_method_preserves_all_attributes() {
             .await;
         match way {
             "clone, v1" => shop.clone_config("/v1/cs/configs?clone=true&tenant=to").await,
-            "clone, v3" => shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to").await,
+            "clone, v3" => {
+                shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to")
+                    .await
+            }
             "clone, console" => {
                 shop.clone_config("/v3/console/cs/config/clone?targetNamespaceId=to")
                     .await

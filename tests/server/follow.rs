@@ -137,7 +137,11 @@ async fn configs_sync_in_both_directions() {
     })
     .await;
     wait_for_config_sync_pass(&server, &nacos, "mark").await;
-    assert_eq!(sync_status(&server).await["lost"], lost, "nobody has looked at it yet");
+    assert_eq!(
+        sync_status(&server).await["lost"],
+        lost,
+        "nobody has looked at it yet"
+    );
     request(&server, "PUT", &format!("{SYNC_PATH}?action=dismiss")).await;
     assert_eq!(sync_status(&server).await["lost"], json!([]));
 
@@ -160,7 +164,10 @@ async fn configs_sync_in_both_directions() {
     );
     request(&server, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
     request(&server, "DELETE", SYNC_PATH).await;
-    wait_until("nothing is followed", async || sync_status(&server).await.is_null()).await;
+    wait_until("nothing is followed", async || {
+        sync_status(&server).await.is_null()
+    })
+    .await;
     assert_eq!(nacos.config("DEFAULT_GROUP", "rnacos.follow"), None);
     assert_eq!(read_config(&server, "g", "ours").await.as_deref(), Some("4"));
     server.close().await;

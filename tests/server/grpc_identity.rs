@@ -52,7 +52,10 @@ impl SdkClient {
         if response.body["resultCode"] != 200 {
             return Err(response.body["errorCode"].clone());
         }
-        let changed = response.body["changedConfigs"].as_array().expect("configs").iter();
+        let changed = response.body["changedConfigs"]
+            .as_array()
+            .expect("configs")
+            .iter();
         Ok(changed
             .map(|config| config["dataId"].as_str().expect("a name").to_owned())
             .collect())

@@ -4,8 +4,8 @@ mod requests;
 
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest};
 use requests::{
-    Subscriber as _, batch_register_request, deregister, instance_with_port, service_list_request, ports, query, register,
-    service_timestamp, subscribe,
+    Subscriber as _, batch_register_request, deregister, instance_with_port, ports, query, register,
+    service_list_request, service_timestamp, subscribe,
 };
 use serde_json::json;
 use support::grpc_client as client;
@@ -136,7 +136,10 @@ async fn service_names_are_paginated_and_filtered_by_group() {
     assert_eq!(beyond.body["serviceNames"], json!([]));
     assert_eq!(beyond.body["count"], json!(4));
     // Page 0 is treated as the first page, as over HTTP.
-    assert_eq!(client.send_request(&service_list_request(0, 10)).await.body, all.body);
+    assert_eq!(
+        client.send_request(&service_list_request(0, 10)).await.body,
+        all.body
+    );
     let wrong = client.send_request(&service_list_request(1, 0)).await;
     assert_eq!(
         (&wrong.body["errorCode"], &wrong.body["count"]),

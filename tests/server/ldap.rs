@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{PASSWORD, admin_token, login_form, post, token};
-use support::mock_ldap::{self, BASE_DN, MockDirectory, MockEntry};
 use support::grpc_node::Client;
+use support::mock_ldap::{self, BASE_DN, MockDirectory, MockEntry};
 use support::test_server::{HttpResponse, TestServer};
 
 const LOGIN_PATH: &str = "/nacos/v1/auth/login";

@@ -4,7 +4,7 @@
 mod helpers;
 
 use self::helpers::{
-    CONFIGS_PATH, LISTENER_PATH, Link, Node, poll_form, listening_entry, namespaced_listening_entry,
+    CONFIGS_PATH, LISTENER_PATH, Link, Node, listening_entry, namespaced_listening_entry, poll_form,
 };
 use support::wait::wait_until;
 

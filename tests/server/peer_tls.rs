@@ -35,12 +35,7 @@ impl Node {
     fn new(id: &'static str, join: Option<String>) -> Node {
         let dir = Arc::new(tempfile::tempdir().expect("a folder"));
         let ports = [ports::free(), ports::free()].map(|port| port.to_string());
-        Node {
-            id,
-            dir,
-            ports,
-            join,
-        }
+        Node { id, dir, ports, join }
     }
 
     /// Starts the node. It can be started again after it was closed.

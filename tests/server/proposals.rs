@@ -101,7 +101,9 @@ async fn setting_rule_reports_its_effects() {
     admin.send_ok("PUT", &rule).await;
     let created = admin.propose("a: 1", None).await.expect("a proposal");
     assert!(
-        created["warnings"].to_string().contains("too few users can approve"),
+        created["warnings"]
+            .to_string()
+            .contains("too few users can approve"),
         "{created}"
     );
 

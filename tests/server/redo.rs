@@ -102,7 +102,9 @@ async fn rejected_registration_and_subscription_take_effect_later() {
 #[tokio::test]
 async fn pending_redo_does_not_mark_node_full() {
     let (server, mut client) = rejecting_server().await;
-    client.send_request(&instance_request("registerInstance", "shop")).await;
+    client
+        .send_request(&instance_request("registerInstance", "shop"))
+        .await;
     wait_until("the repeated request is refused too", async || {
         let metrics = server.get("/metrics").await.body;
         let value = |name: &str| -> u64 {
@@ -131,7 +133,9 @@ async fn deregistration_and_disconnect_cancel_rejected_registration() {
     client
         .send_request(&instance_request("deregisterInstance", "deregistered"))
         .await;
-    client.send_request(&instance_request("registerInstance", "wanted")).await;
+    client
+        .send_request(&instance_request("registerInstance", "wanted"))
+        .await;
     stop_rejecting(&server).await;
     wait_until("the last one is listed", async || {
         is_listed(&server, "wanted").await

@@ -261,7 +261,8 @@ async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
         |namespace, at_ms: i64| json!({"changes": [config_change(namespace, "a", Some("1"))], "atMs": at_ms});
     let own = site.try_release(&tess, &timed("test", 4_000_000_000_000)).await.1["proposal"].take();
     let other = site.release(timed("prod", 4_000_000_001_000)).await["proposal"].take();
-    let revised = json!({"changes": [config_change("prod", "a", Some("2"))], "proposal": own, "revision": own});
+    let revised =
+        json!({"changes": [config_change("prod", "a", Some("2"))], "proposal": own, "revision": own});
     assert_eq!(site.try_release(&tess, &revised).await.0, 200);
     let shown = site
         .send_admin_request("GET", "/v3/console/rnacos/proposals", &format!("id={other}"))

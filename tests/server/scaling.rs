@@ -6,9 +6,9 @@
 
 mod console;
 mod divergence;
+mod isolated_reads;
 mod naming;
 mod operators;
-mod isolated_reads;
 mod server_list;
 mod starting;
 mod writers;
@@ -167,7 +167,10 @@ async fn corrected_address_replaces_wrong_one() {
             .values()
             .any(|member| member.address.ends_with(&format!(":{wrong}")))
     };
-    cluster.node(1).wait_for_status("learn the wrong address", is_wrong).await;
+    cluster
+        .node(1)
+        .wait_for_status("learn the wrong address", is_wrong)
+        .await;
     let mut node = running.stop_keeping_data().await;
     node.wrong_port = None;
     cluster.add(node.try_start().await.expect("it starts again"));

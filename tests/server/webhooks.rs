@@ -165,7 +165,12 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
     let created = add_webhook(&server, &receiver.url, filter).await;
-    assert!(created["secret"].as_str().expect("a secret").starts_with("whsec_"));
+    assert!(
+        created["secret"]
+            .as_str()
+            .expect("a secret")
+            .starts_with("whsec_")
+    );
     publish(&server, "b", "1").await;
     publish(&server, "a1", "1").await;
     let first = receiver.wait_for_message(|one| !one.targets().is_empty()).await;

@@ -385,9 +385,14 @@ async fn put_prompt(
     };
     let mut created = publish(&mut context, name, params, None, way, place).await?;
     let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&created.version);
-    created.message
+    created
+        .message
         .extend(before.filter(is_greater).map(|before| not_latest_suffix(&before)));
-    Ok(release::release_output(&context, created.message, &created.released))
+    Ok(release::release_output(
+        &context,
+        created.message,
+        &created.released,
+    ))
 }
 
 /// Returns the variables of the latest version as JSON, for use with a new template. If the newest version is

@@ -248,7 +248,10 @@ Examples:
 
 /// The action that the command line selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "only one value exists per process, so its size is irrelevant")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "only one value exists per process, so its size is irrelevant"
+)]
 pub(crate) enum Action {
     /// Run the server.
     Serve,
@@ -365,15 +368,21 @@ where
 const NAMESPACE_ENV_VAR: &str = "RNACOS_NAMESPACE";
 
 fn with_default_namespace(command: clap::Command, namespace: &'static str) -> clap::Command {
-    let command = command.mut_args(|arg| match arg.get_env().is_some_and(|name| name == NAMESPACE_ENV_VAR) {
-        true => arg.default_value(namespace),
-        false => arg,
-    });
+    let command = command.mut_args(
+        |arg| match arg.get_env().is_some_and(|name| name == NAMESPACE_ENV_VAR) {
+            true => arg.default_value(namespace),
+            false => arg,
+        },
+    );
     command.mut_subcommands(|command| with_default_namespace(command, namespace))
 }
 
 /// Loads the settings of `rnacos dev` from flags only, so that a test gets the same server on every machine.
-fn load_dev_settings(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) -> Result<ParsedCommandLine, Refusal> {
+fn load_dev_settings(
+    command: DevCommand,
+    flags: crate::dev::Flags,
+    file: Option<&Path>,
+) -> Result<ParsedCommandLine, Refusal> {
     let conflict = |reason: &str| {
         let kind = clap::error::ErrorKind::ArgumentConflict;
         Refusal::CommandLine(clap::Error::raw(kind, format!("{reason}\n")))
@@ -440,7 +449,11 @@ fn with_command_aliases(command: clap::Command) -> clap::Command {
 /// Builds the clap definition without hidden settings flags, which would grow a completion script to several
 /// megabytes.
 pub(crate) fn build_visible_cli() -> clap::Command {
-    let server = Arguments::command().args(SETTINGS.iter().map(|setting| setting_to_arg(setting).global(false)));
+    let server = Arguments::command().args(
+        SETTINGS
+            .iter()
+            .map(|setting| setting_to_arg(setting).global(false)),
+    );
     server.mut_subcommands(|command| {
         let relevant = relevant_settings(command.get_name());
         let shown = SETTINGS.iter().filter(|setting| relevant.contains(&setting.name));

@@ -134,5 +134,9 @@ fn number_field(value: &Value, name: &str) -> String {
 }
 
 fn namespace_and_group(value: &Value) -> String {
-    format!("{}/{}", field_or_empty(value, "namespaceId"), field_or_empty(value, "groupName"))
+    format!(
+        "{}/{}",
+        field_or_empty(value, "namespaceId"),
+        field_or_empty(value, "groupName")
+    )
 }

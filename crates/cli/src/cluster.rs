@@ -3,10 +3,10 @@
 //! same machine.
 
 mod advice;
+mod membership;
 mod report;
 mod rpc;
 mod status_error;
-mod membership;
 
 use serde::Serialize;
 
@@ -68,7 +68,9 @@ pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<Clu
             .await
             .map(ClusterOutcome::Done),
         ClusterAction::Remove { id } => membership::remove(&operator, *id).await.map(ClusterOutcome::Done),
-        ClusterAction::Transfer { id } => membership::transfer(&operator, *id).await.map(ClusterOutcome::Done),
+        ClusterAction::Transfer { id } => membership::transfer(&operator, *id)
+            .await
+            .map(ClusterOutcome::Done),
     }
 }
 

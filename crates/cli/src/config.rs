@@ -220,7 +220,8 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         release_options: &command.route.release_mode(),
         yes: command.yes,
     };
-    ai.validate_with_server(&mut context, &message, how.release_options).await?;
+    ai.validate_with_server(&mut context, &message, how.release_options)
+        .await?;
     let has_more = !ai.is_empty() && !how.release_options.is_dry_run;
     if has_more {
         context.confirm_changes(&ai.describe(), how.yes)?;

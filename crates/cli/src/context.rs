@@ -126,7 +126,10 @@ fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Optio
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
 }
 
-fn resolve_credentials(server: &ConnectionArgs, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
+fn resolve_credentials(
+    server: &ConnectionArgs,
+    profile: &BTreeMap<String, String>,
+) -> Result<Credentials, Failure> {
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (

@@ -102,11 +102,7 @@ impl DevServer {
     pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<DevServer, String> {
         let dir = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
         let dir = dir.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
-        Ok(DevServer {
-            command,
-            flags,
-            dir,
-        })
+        Ok(DevServer { command, flags, dir })
     }
 
     /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports

@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::target::Target;
-use crate::arguments::import::{ExportCommand, MigrationOptions, ConflictPolicyArg, RemoteRegistryArgs};
+use crate::arguments::import::{ConflictPolicyArg, ExportCommand, MigrationOptions, RemoteRegistryArgs};
 use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};

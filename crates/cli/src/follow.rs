@@ -92,7 +92,11 @@ async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
     Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
 }
 
-async fn start_sync(context: &mut Context, remote: &RemoteRegistryArgs, more: &[(&str, &str)]) -> CommandResult {
+async fn start_sync(
+    context: &mut Context,
+    remote: &RemoteRegistryArgs,
+    more: &[(&str, &str)],
+) -> CommandResult {
     let registry = address_to_store(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");

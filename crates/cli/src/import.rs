@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::output;
 use self::sources::ImportOrigin;
-use crate::arguments::import::{ImportCommand, MigrationOptions, ConflictPolicyArg};
+use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};

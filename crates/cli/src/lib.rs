@@ -101,7 +101,12 @@ fn report_invalid_arguments(rejection: Refusal) -> ExitCode {
             // A reader that closes the pipe early, as `head` does, is not a failure, and other write errors cannot be
             // reported.
             drop(error.print());
-            if is_help { Exit::Success } else { Exit::InvalidArguments }.into()
+            if is_help {
+                Exit::Success
+            } else {
+                Exit::InvalidArguments
+            }
+            .into()
         }
         Refusal::Mistakes(errors) => report_failure(errors),
     }

@@ -97,7 +97,9 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
         return Err(Failure::Failed(format!("namespace {id} not found")));
     };
     context.confirm_write(&format!("delete namespace {id}"))?;
-    let advice = format!("remove the namespace's approval rules first; list them with `rnacos namespace approvals {id}`");
+    let advice = format!(
+        "remove the namespace's approval rules first; list them with `rnacos namespace approvals {id}`"
+    );
     let deleted = context.client.delete_namespace(id).await;
     deleted.map_err(|error| replace_propose_hint(error.into(), &advice))?;
     let mut done = format!("deleted namespace {id}");
@@ -233,7 +235,10 @@ async fn propose_rules(context: &mut Context, id: &str, rules: &[Value], reason:
 /// Describes all rules of a namespace.
 fn describe_rules(id: &str, rules: &[Value]) -> String {
     let describe = |rule: &Value| {
-        let scope = match (&*field_or_empty(rule, "groupName"), &*field_or_empty(rule, "dataId")) {
+        let scope = match (
+            &*field_or_empty(rule, "groupName"),
+            &*field_or_empty(rule, "dataId"),
+        ) {
             ("", "") => String::new(),
             (group, "") => format!(" for group {group}"),
             ("", data_id) => format!(" for Data ID {data_id}"),

@@ -27,7 +27,9 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
         Failure::Failed(format!("the server sent an invalid sync base: {reason}"))
     };
     let rows: Vec<Row> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
-    let entries = rows.iter().map(|row| row.parse().map_err(|reason| invalid(&reason)));
+    let entries = rows
+        .iter()
+        .map(|row| row.parse().map_err(|reason| invalid(&reason)));
     let entries: Vec<_> = entries.collect::<Result<_, _>>()?;
     Ok(Some(entries.into_iter().filter_map(|(_, entry)| entry).collect()))
 }
@@ -90,7 +92,9 @@ impl ExportBase {
 
     /// Returns the local and remote MD5s from the last time that both sides were in sync.
     pub(crate) fn last_synced_md5s(&self, about: &SyncKey) -> Option<(Md5, Md5)> {
-        self.entries.get(about).map(|agreed| (agreed.local, agreed.remote))
+        self.entries
+            .get(about)
+            .map(|agreed| (agreed.local, agreed.remote))
     }
 
     /// Compares the MD5s of an item with its last synced MD5s. If there is a sync base but no entry, both

@@ -65,7 +65,9 @@ impl Client {
                 return Ok(config);
             }
             if served.is_beta {
-                return Err(withheld(&"SDKs on this host receive the beta version of the config"));
+                return Err(withheld(
+                    &"SDKs on this host receive the beta version of the config",
+                ));
             }
             tokio::time::sleep(CIPHERTEXT_RETRY_DELAY).await;
         }
@@ -91,7 +93,8 @@ impl Client {
         };
         let connection = self.open_grpc_connection().await?;
         let response = connection.request_sender().send_grpc_request(&request).await?;
-        let response: ConfigQueryResponse<'_> = response.read().map_err(|error| grpc_connection_error(&error))?;
+        let response: ConfigQueryResponse<'_> =
+            response.read().map_err(|error| grpc_connection_error(&error))?;
         Ok(ServedConfig {
             content: response.content.unwrap_or_default().into_owned(),
             key: response.encrypted_data_key.unwrap_or_default().into_owned(),

@@ -24,7 +24,9 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
     let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     match error {
         // Escaping triples the size at most.
-        ClientError::Refused(reason) if reason.ends_with("is not present") && bytes > NACOS_FORM_BYTES_MAX / 3 => {
+        ClientError::Refused(reason)
+            if reason.ends_with("is not present") && bytes > NACOS_FORM_BYTES_MAX / 3 =>
+        {
             let reason = "the request exceeds the Nacos form size limit of 2 MiB; increase \
                  server.tomcat.max-http-form-post-size in Nacos";
             ClientError::Refused(reason.to_owned())
@@ -37,7 +39,9 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
 pub(super) fn login_failure_reason(response: &HttpResponse) -> String {
     match error_from_response(response).to_string() {
         // Nacos also returns these messages for a wrong password.
-        reason if reason == "user not found!" || reason == "unknown user!" => "wrong user name or password".to_owned(),
+        reason if reason == "user not found!" || reason == "unknown user!" => {
+            "wrong user name or password".to_owned()
+        }
         reason => reason,
     }
 }

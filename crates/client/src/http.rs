@@ -217,7 +217,8 @@ impl HttpClient {
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         // Version 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be literal.
         let proxy = self.route.proxy.as_ref();
-        let Some(literal) = proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding()) else {
+        let Some(literal) = proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding())
+        else {
             return self.send(request).await;
         };
         let response = self.send(request.clone()).await;

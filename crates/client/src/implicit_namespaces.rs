@@ -69,7 +69,10 @@ impl Client {
             ids.remove(&one.id);
         }
         ids.remove("public");
-        Ok(ImplicitNamespaces { ids, incomplete_reason })
+        Ok(ImplicitNamespaces {
+            ids,
+            incomplete_reason,
+        })
     }
 
     async fn collect_rnacos_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {

@@ -122,7 +122,8 @@ impl Client {
         data_id: &str,
     ) -> Result<Vec<ListedConfig>> {
         let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
-        self.list_configs((namespace, &group, &data_id), Some("ignoreCase")).await
+        self.list_configs((namespace, &group, &data_id), Some("ignoreCase"))
+            .await
     }
 
     /// Number of configs of a namespace.
@@ -158,7 +159,11 @@ impl Client {
         self.list_configs((namespace, "", ""), Some("attributes")).await
     }
 
-    async fn list_configs(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<ListedConfig>> {
+    async fn list_configs(
+        &mut self,
+        key: Key<'_>,
+        option: Option<&'static str>,
+    ) -> Result<Vec<ListedConfig>> {
         if let Some(found) = self.fetch_compact_list(key, option).await? {
             return Ok(sort_and_dedup(found));
         }

@@ -156,7 +156,9 @@ impl Client {
             let response = self
                 .request_v1_json(Method::GET, "/v1/ns/instance/list", &service_params(key))
                 .await?;
-            return Ok(parse_instances(response.get("hosts").cloned().unwrap_or_default()));
+            return Ok(parse_instances(
+                response.get("hosts").cloned().unwrap_or_default(),
+            ));
         };
         let mut found: Vec<Instance> = Vec::new();
         for cluster in clusters {

@@ -357,7 +357,8 @@ impl Transport {
 
     async fn send(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let response = self.send_once(asked).await?;
-        let may_be_stale = self.read_consistency == ReadConsistency::PreferLinearizable && asked.method == Method::GET;
+        let may_be_stale =
+            self.read_consistency == ReadConsistency::PreferLinearizable && asked.method == Method::GET;
         if !may_be_stale || response.status() != StatusCode::SERVICE_UNAVAILABLE {
             return Ok(response);
         }
@@ -405,7 +406,10 @@ impl Transport {
         let target = if is_form {
             path.to_owned()
         } else {
-            let consistency = self.read_consistency.parameter().filter(|_| *method == Method::GET);
+            let consistency = self
+                .read_consistency
+                .parameter()
+                .filter(|_| *method == Method::GET);
             with_query(path, &[params, consistency.as_slice()].concat())
         };
         let mut request = self.with_token(Request::builder().method(method).uri(target));

@@ -173,7 +173,11 @@ impl WatchConnection {
     async fn wait_until_registered(&mut self) -> Result<()> {
         let mut cause = String::new();
         let known = async {
-            while let Err(error) = self.sender.send_grpc_request(&HealthCheckRequest::default()).await {
+            while let Err(error) = self
+                .sender
+                .send_grpc_request(&HealthCheckRequest::default())
+                .await
+            {
                 cause = format!(" ({error})");
                 tokio::time::sleep(REGISTRATION_POLL_INTERVAL).await;
             }

@@ -127,7 +127,10 @@ async fn forbidden_address_is_not_contacted() {
             .expect("a client")
             .send_and_read(get("/"))
             .await;
-        assert!(matches!(rejected, Err(HttpError::Forbidden { .. })), "{rejected:?}");
+        assert!(
+            matches!(rejected, Err(HttpError::Forbidden { .. })),
+            "{rejected:?}"
+        );
     }
     assert_eq!(count.load(Relaxed), 0);
 }

@@ -213,7 +213,8 @@ impl Archive {
             .find_map(|(place, name)| Some((*place, ManifestFormat::from_file_name(&of_root(name)?)?)));
         let mut manifest = match listed {
             Some((place, form)) => {
-                let text = read_entry(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::InvalidZip)?;
+                let text =
+                    read_entry(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::InvalidZip)?;
                 form.read(&text, names.len() - 1)
                     .map_err(ArchiveError::Manifest)?
             }

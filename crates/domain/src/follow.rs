@@ -25,18 +25,18 @@
 //! without a complete list, so an unresponsive server never causes a removal.
 
 mod address;
-mod sync_base;
 mod consistency;
 mod dubbo_mapping;
 mod instance_merge;
 mod local_copies;
 mod new_names;
-mod poll_interval;
 mod persistent;
 mod plan;
+mod poll_interval;
 mod remote_copies;
 mod removals;
 mod service;
+mod sync_base;
 mod task;
 mod three_way;
 
@@ -45,18 +45,18 @@ pub use address::{
     AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
     reason_without_credentials,
 };
-pub use sync_base::{RegistryId, SyncBaseEntry, matching_registries};
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
 pub use new_names::NewNameSearch;
-pub use poll_interval::pause_after_comparison;
 pub use plan::{
     InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
     WriteOperation, WriteTarget, instance_md5,
 };
+pub use poll_interval::pause_after_comparison;
 pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
+pub use sync_base::{RegistryId, SyncBaseEntry, matching_registries};
 pub use task::{
     SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
     SyncTask,

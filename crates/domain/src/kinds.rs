@@ -393,9 +393,7 @@ impl StoredKind {
         match self {
             Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
             Membership | Session => CountLimit::Fixed("one per node"),
-            Switch | LoginSetting | SigningSecret => {
-                CountLimit::Fixed("one value per supported setting")
-            }
+            Switch | LoginSetting | SigningSecret => CountLimit::Fixed("one value per supported setting"),
             SyntaxRule => count(
                 crate::syntax::PATTERNS_MAX,
                 "patterns per namespace",
@@ -437,7 +435,11 @@ impl StoredKind {
                 "rules per namespace",
                 "combine rules with `*`",
             ),
-            Quota => count(document::QUOTAS_MAX, "quotas", "reset a quota to the default values"),
+            Quota => count(
+                document::QUOTAS_MAX,
+                "quotas",
+                "reset a quota to the default values",
+            ),
             Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
             ClientLimit => count(
                 crate::overload::LIMITS_MAX as usize,

@@ -224,7 +224,10 @@ impl Lock {
         wait_ms: u64,
         index: u64,
     ) -> LockOutcome {
-        let place = self.waiters.iter().position(|waiter| waiter.owner == requester.owner);
+        let place = self
+            .waiters
+            .iter()
+            .position(|waiter| waiter.owner == requester.owner);
         if let Some(holder) = &mut self.holder {
             if holder.owner == requester.owner {
                 if kind != Kind::Reentrant {
@@ -232,7 +235,8 @@ impl Lock {
                     return LockOutcome::Refused(LockRejection::Taken);
                 }
                 holder.count = holder.count.saturating_add(1);
-                (holder.connection, holder.lease_ms, holder.renewed) = (requester.connection, lease_ms, index);
+                (holder.connection, holder.lease_ms, holder.renewed) =
+                    (requester.connection, lease_ms, index);
                 return LockOutcome::Held {
                     count: holder.count,
                     token: holder.token,
@@ -313,7 +317,8 @@ impl Lock {
     pub fn renew(&mut self, requester: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
         match &mut self.holder {
             Some(holder) if holder.owner == requester.owner => {
-                (holder.connection, holder.lease_ms, holder.renewed) = (requester.connection, lease_ms, index);
+                (holder.connection, holder.lease_ms, holder.renewed) =
+                    (requester.connection, lease_ms, index);
                 LockOutcome::Done
             }
             _ => LockOutcome::Refused(LockRejection::NotHeld),

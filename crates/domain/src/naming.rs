@@ -26,10 +26,10 @@ mod expiry;
 mod grpc_deregister;
 mod health;
 mod instance;
+mod local_record_keys;
+mod local_records;
 mod memory;
 mod operator_settings;
-mod local_records;
-mod local_record_keys;
 mod publishers;
 mod reconnecting;
 mod record;
@@ -40,8 +40,8 @@ mod service;
 mod service_table;
 mod stamp;
 mod synced_instances;
-mod view;
 mod timer_wheel;
+mod view;
 
 pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
 pub use changes::{BUCKET_COUNT, Digest, bucket_index};
@@ -57,7 +57,7 @@ pub use operator_settings::{
     ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
 };
 pub use publishers::Publisher;
-pub use record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
+pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
 pub use replica::{Batch, BatchRejected, Delta, DropProgress};
 pub use replicated::{ReplicatedNamingValue, ServiceRejection};

@@ -197,7 +197,9 @@ impl AdmissionController {
             let is_meant = network.is_none_or(|network| network.contains(request.client.address))
                 && limit.matches_user(request.user);
             let key = (*number, request.client);
-            if !is_meant || (self.rate_limiters.len() >= CLIENTS_MAX && !self.rate_limiters.contains_key(&key)) {
+            if !is_meant
+                || (self.rate_limiters.len() >= CLIENTS_MAX && !self.rate_limiters.contains_key(&key))
+            {
                 continue;
             }
             let rates = [limit.requests, limit.writes.filter(|_| request.is_write)];

@@ -9,8 +9,8 @@
 
 mod approval;
 mod attributes;
-mod index;
 mod changes;
+mod index;
 pub mod resource;
 pub mod review;
 mod rules;
@@ -22,11 +22,11 @@ use serde::{Deserialize, Serialize};
 
 pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
 pub use attributes::{AttributeChange, ProposedAttributes};
+pub use changes::{ProposedChange, PublishedVersion};
 pub use index::{
     FINISHED_PROPOSALS_MAX, OPEN_PROPOSALS_MAX, OPEN_PROPOSALS_PER_AUTHOR_MAX, ProposalIndex,
     RETAINED_BYTES_MAX, RETAINED_BYTES_PER_AUTHOR_MAX,
 };
-pub use changes::{ProposedChange, PublishedVersion};
 pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
 
 /// Maximum number of comments on a proposal.

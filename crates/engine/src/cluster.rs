@@ -34,12 +34,12 @@ mod client;
 mod dial;
 mod dial_hints;
 mod divergence;
-mod log_limiter;
 mod handshake;
 mod identity;
 mod lane;
 mod limits;
 mod link;
+mod log_limiter;
 mod peer;
 mod peer_stream;
 mod queue;
@@ -61,7 +61,6 @@ pub use calls::{
 };
 pub use dial::{Credentials, DialError};
 pub use divergence::Divergence;
-pub use log_limiter::FailureLogLimiter;
 pub use handshake::HandshakeError;
 pub use lane::MessageClass;
 pub use limits::{
@@ -70,6 +69,7 @@ pub use limits::{
 pub use link::{
     FrameRejected, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkStatus, Links, MalformedFrame,
 };
+pub use log_limiter::FailureLogLimiter;
 pub use peer::{LaneStatus, PeerConnectionStatus};
 pub use rejection::HandshakeRejection;
 pub use replica_state::ReplicaState;
@@ -80,7 +80,7 @@ pub use server::{
 pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;
 pub use transport::Transport;
-pub use wire::{DecodeError, EncodeError, decode, encode, accounted_size_bytes};
+pub use wire::{DecodeError, EncodeError, accounted_size_bytes, decode, encode};
 
 #[cfg(test)]
 mod tests;

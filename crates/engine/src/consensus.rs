@@ -7,20 +7,20 @@
 //! To this module a command is opaque bytes with an operation ID. Only `state` interprets commands.
 
 mod applier;
+mod batching;
 mod handle;
 mod loader;
 mod node;
 mod pending;
-mod transport;
 mod queues;
-mod batching;
 mod status;
 #[cfg(test)]
 mod tests;
 mod ticks;
+mod transport;
 
 pub use handle::{Handle, ProposeError, ReadError};
 pub use node::{Node, NodeParts};
-pub use transport::Transport;
 pub use queues::{Inbox, QueueLengths};
 pub use status::{Counts, NodeStatus};
+pub use transport::Transport;

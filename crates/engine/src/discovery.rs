@@ -24,12 +24,12 @@
 //! among several records of an instance (`naming`).
 
 pub mod forward;
-mod record_file;
 mod network;
 mod node;
 mod oversized;
-mod responses;
+mod record_file;
 mod response_cache;
+mod responses;
 mod rows;
 mod watermark;
 pub mod wire;

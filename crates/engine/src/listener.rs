@@ -440,7 +440,8 @@ impl ListenerState {
                 match tcp.poll_accept(context) {
                     Poll::Ready(Ok((stream, remote))) => {
                         let local = stream.local_addr().unwrap_or(self.local);
-                        if let Some(arrival) = self.admit(remote, local, ConnectionStreamKind::Plaintext(stream))
+                        if let Some(arrival) =
+                            self.admit(remote, local, ConnectionStreamKind::Plaintext(stream))
                         {
                             arrivals.push(arrival, clock::now());
                         }
@@ -523,7 +524,14 @@ impl ListenerState {
         let open = OpenConnectionGuard::new(self.clone(), connection.clone());
         let server = self.clone();
         drop(self.network.spawn(async move {
-            Box::pin(server.serve(ConnectionStream { kind: stream, connection }, slot.file.is_none())).await;
+            Box::pin(server.serve(
+                ConnectionStream {
+                    kind: stream,
+                    connection,
+                },
+                slot.file.is_none(),
+            ))
+            .await;
             drop((open, slot));
         }));
     }
@@ -658,7 +666,9 @@ struct OpenConnectionGuard {
 impl OpenConnectionGuard {
     fn new(server: Arc<ListenerState>, connection: Arc<ConnectionHandle>) -> OpenConnectionGuard {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
-        server.lock_connections().insert(connection.id, connection.clone());
+        server
+            .lock_connections()
+            .insert(connection.id, connection.clone());
         // IMPORTANT: the stop signals are checked after the connection was added to the list, because a
         // shutdown that began earlier did not notify it.
         if server.clients.has_begun() {

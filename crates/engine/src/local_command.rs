@@ -181,7 +181,9 @@ impl LocalResponse {
     /// The file cannot be read or removed.
     pub fn take(dir: &Path) -> io::Result<Option<LocalResponse>> {
         let path = dir.join(RESPONSE_FILE);
-        let Some(text) = read_if_exists(&path)? else { return Ok(None) };
+        let Some(text) = read_if_exists(&path)? else {
+            return Ok(None);
+        };
         remove_if_exists(&path)?;
         Ok(Some(serde_json::from_str(&text)?))
     }

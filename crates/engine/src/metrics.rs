@@ -17,5 +17,5 @@ pub use dns::{DnsMetrics, DnsOutcome};
 pub use grpc::{GrpcMetrics, PushOutcomeCounters};
 pub use histogram::{Buckets, Histogram};
 pub use http::HttpMetrics;
-pub use push::{NamingPushMetrics, ConfigPushMetrics, PushStatistics};
+pub use push::{ConfigPushMetrics, NamingPushMetrics, PushStatistics};
 pub use render::{Label, Page};

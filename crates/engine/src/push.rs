@@ -27,9 +27,9 @@
 
 mod config;
 mod config_watcher;
+mod dirty_marks;
 mod fuzzy;
 mod listeners;
-mod dirty_marks;
 mod naming;
 mod new_clients;
 mod outbox;
@@ -42,9 +42,9 @@ mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
+pub use dirty_marks::{DirtyMarks, ItemSelection, MarkedItems};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
 pub use listeners::{Listeners, Slot, WATCH_BYTES, WatchedName, WatcherId};
-pub use dirty_marks::{DirtyMarks, ItemSelection, MarkedItems};
 pub use naming::{
     NamingClientInfo, NamingPush, NamingWatch, NamingWatcher, TooManySubscriptions, WatcherTask,
 };

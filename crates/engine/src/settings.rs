@@ -35,7 +35,8 @@ pub use self::nacos::nacos_variables_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
 pub use self::table::{
-    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown, unsupported_variables_markdown,
+    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
+    unsupported_variables_markdown,
 };
 pub use self::value::{Secret, parse_boolean, parse_host_port, parse_interval};
 use crate::tls::peer::PeerTls;

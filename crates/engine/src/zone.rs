@@ -8,8 +8,8 @@
 
 #![deny(clippy::unwrap_used, clippy::indexing_slicing)]
 
-mod rate_limit;
 mod question;
+mod rate_limit;
 mod reply;
 mod srv;
 
@@ -19,8 +19,8 @@ use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::{DNSClass, RecordType};
 use rand::seq::{SliceRandom as _, index};
 
-pub use self::rate_limit::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
 use self::question::Question;
+pub use self::rate_limit::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
 use self::reply::Reply;
 use crate::metrics::DnsOutcome as Outcome;
 use domain::model::dns::{self, AddressLabel};
@@ -142,7 +142,9 @@ impl Zone {
             scratch.bytes.clear();
             return outcome;
         }
-        let ResponseBuilder { mut reply, client_ip, .. } = answering;
+        let ResponseBuilder {
+            mut reply, client_ip, ..
+        } = answering;
         if let Transport::Udp { budgets, now_ms } = transport
             && !budgets.try_charge_response(now_ms, client_ip, message.len(), reply.size_bytes())
         {
@@ -209,7 +211,9 @@ impl ResponseBuilder<'_> {
                 Lookup::Found(DnsEntry::Srv(_) | DnsEntry::EmptyNonTerminal) => {}
                 // This name exists, because the names that encode IP addresses are its subdomains.
                 _ if name == dns::ADDRESS_PARENT_LABEL => {}
-                Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative_response(ResponseCode::NXDomain),
+                Lookup::Found(DnsEntry::Missing) => {
+                    return self.reply.write_negative_response(ResponseCode::NXDomain);
+                }
                 Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
                 Lookup::Absent => {
                     self.is_dropped = true;
@@ -258,7 +262,8 @@ impl ResponseBuilder<'_> {
         }
         self.order.shuffle(random);
         for address in self.order.iter().filter_map(|place| all.get(*place)) {
-            self.reply.write_address_answer((*address).into(), self.zone.ttl_s);
+            self.reply
+                .write_address_answer((*address).into(), self.zone.ttl_s);
         }
     }
 }

@@ -104,7 +104,9 @@ impl LdapAuthenticator {
             return Ok(verdict);
         }
         let deadline = clock::now() + LOGIN_TIMEOUT;
-        let waiter = self.single_flight.join(self.lock_cache().cache_key(user, password));
+        let waiter = self
+            .single_flight
+            .join(self.lock_cache().cache_key(user, password));
         let Ok(_turn) = timeout_at(deadline, waiter.acquire()).await else {
             return Ok(self.fallback_outcome(user, password));
         };
@@ -157,7 +159,9 @@ impl LdapAuthenticator {
 
     /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.
     pub fn unavailability_reason(&self) -> Option<String> {
-        self.lock_last_failure().as_ref().map(|(_, reason)| reason.clone())
+        self.lock_last_failure()
+            .as_ref()
+            .map(|(_, reason)| reason.clone())
     }
 
     fn cached_outcome(&self, user: &str, password: &str) -> Option<LdapOutcome> {

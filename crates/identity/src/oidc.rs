@@ -28,7 +28,7 @@ use sha2::{Digest as _, Sha256};
 
 use self::flow::LoginFlow;
 pub use self::flow::{FlowKey, LOGIN_COOKIE_TTL_S, derive_flow_key};
-use self::provider::{ProviderResult, Provider, sanitize_for_log};
+use self::provider::{Provider, ProviderResult, sanitize_for_log};
 use self::token::{Claims, UnverifiedToken, find_claim, string_values};
 use crate::SetUpError;
 use domain::access::{Account, ExternalLogin, ExternalUser};
@@ -410,7 +410,8 @@ impl OidcAuthenticator {
             .iter()
             .map(|name| &**name)
             .filter(|name| !matches!(*name, "sub" | "oid"));
-        let names_user = user_claims.any(|name| find_claim(&claims.0, name).is_some_and(|value| !value.is_null()));
+        let names_user =
+            user_claims.any(|name| find_claim(&claims.0, name).is_some_and(|value| !value.is_null()));
         let user = (!subject::is_client_credentials_token(&claims.0, name, names_user))
             .then(|| self.user_from_claims(claims));
         if user.is_none() {

@@ -64,7 +64,10 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             if !decrypts {
                 let reason = "the archive has no encryption key for this config, so its content is either plain text or \
                      cannot be decrypted";
-                each(SkippedItem::failure_event(format!("config {}", name(about)), reason))?;
+                each(SkippedItem::failure_event(
+                    format!("config {}", name(about)),
+                    reason,
+                ))?;
                 continue;
             }
         }

@@ -149,7 +149,9 @@ impl ImportBatcher {
 
     /// Returns the remaining batches after the source has ended.
     pub fn flush_remaining(&mut self) -> Vec<Batch> {
-        let is_known = |id: &&String| id.is_empty() || self.declared_namespaces.contains(*id) || self.used_namespaces.contains(*id);
+        let is_known = |id: &&String| {
+            id.is_empty() || self.declared_namespaces.contains(*id) || self.used_namespaces.contains(*id)
+        };
         let missing: Vec<_> = self
             .filter
             .namespaces
@@ -165,7 +167,10 @@ impl ImportBatcher {
             });
         }
         // Nacos shows the configs of an implicit namespace only to users who know its ID.
-        let undeclared = self.used_namespaces.difference(&self.declared_namespaces).filter(|id| !id.is_empty());
+        let undeclared = self
+            .used_namespaces
+            .difference(&self.declared_namespaces)
+            .filter(|id| !id.is_empty());
         let undeclared: Vec<_> = undeclared.cloned().collect();
         let mut batches = Vec::new();
         for id in undeclared {

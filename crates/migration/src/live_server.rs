@@ -216,7 +216,8 @@ impl ServerReader<'_> {
                 Ok(rows) => rows,
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(ClientError::NotAllowed(_)) => {
-                    let reason = "only administrators can read accounts; log in to the source as an administrator";
+                    let reason =
+                        "only administrators can read accounts; log in to the source as an administrator";
                     return self
                         .emit(SkippedItem::skip_event("users, roles and permissions", reason))
                         .await;
@@ -274,7 +275,9 @@ impl ServerReader<'_> {
             .await?;
         }
         let left = match self.kind {
-            SourceProduct::Nacos if self.is_rnacos => &[("config history", "cannot be imported through the API")][..],
+            SourceProduct::Nacos if self.is_rnacos => {
+                &[("config history", "cannot be imported through the API")][..]
+            }
             SourceProduct::Nacos if may_have_mysql(about) => &[
                 (
                     "config history",

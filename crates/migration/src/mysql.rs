@@ -137,19 +137,23 @@ impl DatabaseReader<'_> {
         for row in rows {
             let name = name_from_row(&row);
             let found = match parse_gray_rule(table, &row) {
-                Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => match config_content(&row) {
-                    Ok(content) => SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
-                        variant,
-                        rule,
-                        config: Config {
-                            name,
-                            content,
-                            attributes: config_attributes(&row),
-                            ..Config::default()
-                        },
-                    }))),
-                    Err(reason) => SkippedItem::failure_event(format!("variant {variant} of {name}"), reason),
-                },
+                Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => {
+                    match config_content(&row) {
+                        Ok(content) => SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
+                            variant,
+                            rule,
+                            config: Config {
+                                name,
+                                content,
+                                attributes: config_attributes(&row),
+                                ..Config::default()
+                            },
+                        }))),
+                        Err(reason) => {
+                            SkippedItem::failure_event(format!("variant {variant} of {name}"), reason)
+                        }
+                    }
+                }
                 Ok(_) => continue,
                 Err(reason) => SkippedItem::skip_event(format!("a gray version of {name}"), reason),
             };

@@ -236,7 +236,8 @@ impl Report {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
         let differing = self.md5s.iter().filter(is_other);
-        let differing = differing.filter(|(name, _)| !self.newer_in_target.contains(&format!("config {name}")));
+        let differing =
+            differing.filter(|(name, _)| !self.newer_in_target.contains(&format!("config {name}")));
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
     }
 

@@ -220,14 +220,7 @@ impl Row {
             .zip(Md5::from_hex(local))
             .ok_or("an MD5 is invalid")?;
         let md5s = BaseMd5s { remote, local };
-        Ok((
-            key.clone(),
-            Some(SyncBaseEntry {
-                key,
-                md5s,
-                registry,
-            }),
-        ))
+        Ok((key.clone(), Some(SyncBaseEntry { key, md5s, registry })))
     }
 }
 
@@ -268,14 +261,7 @@ mod tests {
             let row: Row = serde_json::from_str(&json).expect("it is a row");
             assert_eq!(
                 row.parse(),
-                Ok((
-                    key.clone(),
-                    Some(SyncBaseEntry {
-                        key,
-                        md5s,
-                        registry
-                    })
-                ))
+                Ok((key.clone(), Some(SyncBaseEntry { key, md5s, registry })))
             );
         }
     }

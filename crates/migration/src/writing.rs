@@ -188,7 +188,12 @@ struct ApiPaths {
     v1: &'static str,
 }
 
-async fn send_write_request(client: &mut Client, verb: Method, paths: ApiPaths, params: &[(&str, &str)]) -> Result<()> {
+async fn send_write_request(
+    client: &mut Client,
+    verb: Method,
+    paths: ApiPaths,
+    params: &[(&str, &str)],
+) -> Result<()> {
     if client.request_v3(verb.clone(), paths.v3, params).await?.is_none() {
         client.request_v1(verb, paths.v1, params).await?;
     }

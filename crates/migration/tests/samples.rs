@@ -239,7 +239,10 @@ fn corrupt_files_are_not_read_as_partial_data() {
     }
     assert!(read_transfer(&b"PK"[..], &mut |_| Ok(())).is_err());
     assert!(read_data_dir(dir.path(), &mut |_| Ok(())).is_err());
-    assert!(matches!(SkippedItem::skip_event("a", "b"), SourceEvent::Skipped(_)));
+    assert!(matches!(
+        SkippedItem::skip_event("a", "b"),
+        SourceEvent::Skipped(_)
+    ));
 }
 
 #[test]

@@ -106,7 +106,10 @@ fn check_client_json(object: &Object) {
     let mut summary = mcp::McpServerSummary(object.clone());
     let latest = summary.latest().map(str::to_owned);
     summary.release_version("7", object, false, 0);
-    let _any = (summary.all_versions(), mcp::resolve_endpoints(object, |_| Vec::new()));
+    let _any = (
+        summary.all_versions(),
+        mcp::resolve_endpoints(object, |_| Vec::new()),
+    );
     if let Some(latest) = latest {
         summary.hide_version(&latest, State::Offline, 0);
         assert_ne!(summary.latest(), Some(&*latest));

@@ -110,7 +110,15 @@ impl DnsFixture {
         // The response to the second query exceeds the free size by one byte, which exhausts the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = encode_message(&build_query(name, kind));
-            while respond(&zone, &mut registry, &message, udp_transport(&mut exhausted_limits)).len() > message.len() {}
+            while respond(
+                &zone,
+                &mut registry,
+                &message,
+                udp_transport(&mut exhausted_limits),
+            )
+            .len()
+                > message.len()
+            {}
         }
         DnsFixture {
             zone,

@@ -8,7 +8,9 @@
 
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 use storage::ClusterId;
-use storage::mark::{LogCheckpoint, SLOT_BYTES, SLOT_STRIDE, SlotError, CheckpointSlots, decode_slot, encode_slot};
+use storage::mark::{
+    CheckpointSlots, LogCheckpoint, SLOT_BYTES, SLOT_STRIDE, SlotError, decode_slot, encode_slot,
+};
 
 use crate::alloc::assert_memory_limit;
 use crate::damage::SECTOR_BYTES;
@@ -45,7 +47,10 @@ fn check_raw_bytes(data: &[u8]) {
 }
 
 /// An independent implementation of the slot selection rule.
-fn select_slot(first: Result<(u64, LogCheckpoint), SlotError>, second: Result<(u64, LogCheckpoint), SlotError>) -> CheckpointSlots {
+fn select_slot(
+    first: Result<(u64, LogCheckpoint), SlotError>,
+    second: Result<(u64, LogCheckpoint), SlotError>,
+) -> CheckpointSlots {
     let one_bad = first.is_err() || second.is_err();
     let newest = [first, second]
         .into_iter()

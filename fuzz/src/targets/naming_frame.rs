@@ -10,8 +10,8 @@ use bytes::Bytes;
 use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, RecordBody, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
-    Revision, Stamp,
+    BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
+    RecordKey, Revision, Stamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
 use engine::discovery::wire::{decode_forward, decode_message, encode_forward, encode_message};
@@ -71,7 +71,9 @@ fn sample_messages() -> Vec<Message> {
         Message::Hello {
             origin: ORIGIN,
             known_revision: Some((Origin { node: 1, boot: 3 }, Revision(12))),
-            incomplete: Some(IncompleteData { remaining_wait_ms: 14_000 }),
+            incomplete: Some(IncompleteData {
+                remaining_wait_ms: 14_000,
+            }),
         },
         Message::Changes(Arc::new(Batch {
             origin: ORIGIN,

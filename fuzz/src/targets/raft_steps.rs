@@ -15,13 +15,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     AppendReply, Body, Boot, Change, Checksum, Config, Configuration, DiskSpaceLevel, Entry, EntryId,
-    EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogBase, Message,
-    NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Status,
-    Term, Token,
+    EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogBase,
+    Message, NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork,
+    Status, Term, Token,
 };
 
 use crate::input::Input;
-use crate::messages::{ReceiverState, arbitrary_message, arbitrary_membership, incarnation, member, membership};
+use crate::messages::{
+    ReceiverState, arbitrary_membership, arbitrary_message, incarnation, member, membership,
+};
 use crate::mutate::SplitMix64;
 
 /// Number of inputs in a run.

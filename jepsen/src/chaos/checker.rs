@@ -170,7 +170,10 @@ impl VisitedCache {
     /// Caches a pair. Returns false if it can be pruned: the same known operations and state were already reached with
     /// a subset of these unknown operations, which allows at least the same continuations.
     fn insert(&mut self, placed: &LinearizedSet, state: RegisterState) -> bool {
-        let spent = self.unknown_sets.entry((placed.known.clone(), state)).or_default();
+        let spent = self
+            .unknown_sets
+            .entry((placed.known.clone(), state))
+            .or_default();
         let covers = |less: &Vec<u64>| {
             less.iter()
                 .zip(&placed.unknown)
@@ -574,7 +577,11 @@ mod tests {
             }
             history.push(operation(
                 action,
-                if unknown { OperationResult::Unknown } else { response },
+                if unknown {
+                    OperationResult::Unknown
+                } else {
+                    response
+                },
                 from,
                 to,
             ));

@@ -222,8 +222,7 @@ impl ClientWorker {
                 sleep(REJECTED_BACKOFF).await;
             }
             sleep(Duration::from_millis(
-                self.rng
-                    .next_in_range(OPERATION_DELAY_MS.0, OPERATION_DELAY_MS.1),
+                self.rng.next_in_range(OPERATION_DELAY_MS.0, OPERATION_DELAY_MS.1),
             ))
             .await;
         }
@@ -255,7 +254,9 @@ impl ClientWorker {
             Action::Read => match client.get(&id, true).await {
                 Outcome::Done(None) => OperationResult::Value(ABSENT),
                 // Content that no client wrote maps to a value that matches no write.
-                Outcome::Done(Some(found)) => OperationResult::Value(decode_value(&found).unwrap_or(u32::MAX)),
+                Outcome::Done(Some(found)) => {
+                    OperationResult::Value(decode_value(&found).unwrap_or(u32::MAX))
+                }
                 Outcome::Refused(_) | Outcome::Unknown(_) => OperationResult::Unknown,
             },
             Action::Write(value) => {

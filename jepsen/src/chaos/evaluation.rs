@@ -92,9 +92,9 @@ pub(super) fn check_history(history: &History, report: &mut Report) {
             CheckResult::Violation(what) => {
                 report.add_violation(format!("register {key} is not linearizable: {what}"))
             }
-            CheckResult::Undecided => {
-                report.mark_inconclusive(format!("register {key}: too many unknown outcomes to determine linearizability"))
-            }
+            CheckResult::Undecided => report.mark_inconclusive(format!(
+                "register {key}: too many unknown outcomes to determine linearizability"
+            )),
         }
     }
     let count =

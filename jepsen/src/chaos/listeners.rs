@@ -21,7 +21,7 @@ use loadtest::content::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::clients::{Registers, encode_value, data_id, decode_value};
+use super::clients::{Registers, data_id, decode_value, encode_value};
 use super::history::{ABSENT, Action, History, HistoryTimestamp, Operation, OperationResult};
 use crate::api::{Client, Outcome};
 use crate::node::POLL_INTERVAL;
@@ -82,7 +82,8 @@ impl Listeners {
         history: &Arc<History>,
     ) -> Self {
         let notifications = Arc::new(AtomicUsize::new(0));
-        let pinned_node = (0..addresses.len() * LISTENERS_PER_NODE).map(|number| Some(number % addresses.len()));
+        let pinned_node =
+            (0..addresses.len() * LISTENERS_PER_NODE).map(|number| Some(number % addresses.len()));
         let (mut tasks, mut states) = (Vec::new(), Vec::new());
         for (number, pinned_node) in pinned_node.chain([None]).enumerate() {
             let listener = Listener {
@@ -101,7 +102,11 @@ impl Listeners {
             states.push(Arc::clone(&listener.state));
             tasks.push(tokio::spawn(listener.run()));
         }
-        Self { tasks, states, notifications }
+        Self {
+            tasks,
+            states,
+            notifications,
+        }
     }
 
     /// Number of changes reported so far.

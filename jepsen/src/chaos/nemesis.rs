@@ -146,9 +146,7 @@ impl Nemesis {
             if now >= next {
                 self.inject_next_fault(ground).await?;
                 next = Instant::now()
-                    + Duration::from_millis(
-                        self.rng.next_in_range(FAULT_INTERVAL_MS.0, FAULT_INTERVAL_MS.1),
-                    );
+                    + Duration::from_millis(self.rng.next_in_range(FAULT_INTERVAL_MS.0, FAULT_INTERVAL_MS.1));
             }
         }
         sleep_until(end).await;

@@ -8,7 +8,7 @@ use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
-use crate::image::{FileContent, DataDirImage, is_table};
+use crate::image::{DataDirImage, FileContent, is_table};
 use crate::strace::Syscall;
 
 /// Names of stray files: one left by NFS, and one left by a user.
@@ -129,7 +129,11 @@ impl Corruption {
         let flipped = match self {
             Self::Missing => return,
             Self::Empty | Self::Truncated => {
-                let length = if self == Self::Truncated { anywhere.max(1) } else { 0 };
+                let length = if self == Self::Truncated {
+                    anywhere.max(1)
+                } else {
+                    0
+                };
                 content.used.truncate(length);
                 content = FileContent::new(content.used);
                 None
@@ -278,7 +282,10 @@ mod tests {
 
     fn single_node_cases(faults: Vec<Fault>) -> Vec<Case> {
         let sample_kind = SampleKind::Lone;
-        faults.into_iter().map(|fault| Case { sample_kind, fault }).collect()
+        faults
+            .into_iter()
+            .map(|fault| Case { sample_kind, fault })
+            .collect()
     }
 
     #[test]

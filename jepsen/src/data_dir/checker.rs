@@ -246,7 +246,11 @@ fn check_single_node(
                 "all configs are intact, but the node does not serve them: {last}"
             ));
         }
-        if seen.starts.iter().any(|start| start.end == ProcessOutcome::Running) {
+        if seen
+            .starts
+            .iter()
+            .any(|start| start.end == ProcessOutcome::Running)
+        {
             return Err(format!(
                 "the node no longer serves requests after a restart: {last}"
             ));

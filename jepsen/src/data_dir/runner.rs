@@ -15,7 +15,7 @@ use super::case::{self, Case, Fault};
 use super::checker::{self, Inspection, Observation, ProcessOutcome, ServedData, StartAttempt};
 use super::sample::{ExpectedResponse, SampleDataDirs};
 use crate::api::{Client, Outcome, Reply};
-use crate::image::{self, FileContent, DataDirImage, ignore_not_found, is_table};
+use crate::image::{self, DataDirImage, FileContent, ignore_not_found, is_table};
 use crate::node::{Node, POLL_INTERVAL};
 use crate::strace;
 
@@ -278,13 +278,17 @@ impl CaseRunner {
         loop {
             let served = self.probe(&mut client).await;
             let start = StartAttempt {
-                end: self.node.exit_status()?.map_or(ProcessOutcome::Running, |status| {
-                    ProcessOutcome::Exited(status.code())
-                }),
+                end: self
+                    .node
+                    .exit_status()?
+                    .map_or(ProcessOutcome::Running, |status| {
+                        ProcessOutcome::Exited(status.code())
+                    }),
                 output: self.node.output(),
                 served,
             };
-            let is_over = start.end != ProcessOutcome::Running || matches!(start.served, ServedData::Wrong(_));
+            let is_over =
+                start.end != ProcessOutcome::Running || matches!(start.served, ServedData::Wrong(_));
             if is_over || is_enough(&start) || Instant::now() > deadline {
                 return Ok(start);
             }

@@ -187,7 +187,10 @@ fn key(number: usize) -> String {
 }
 
 fn config_target(key: &str) -> String {
-    format!("{CONFIGS_PATH}?{}", encode_form(&[("dataId", key), ("group", GROUP)]))
+    format!(
+        "{CONFIGS_PATH}?{}",
+        encode_form(&[("dataId", key), ("group", GROUP)])
+    )
 }
 
 /// Publishes a config. Retries if it is rejected, since a busy machine can cause an election.

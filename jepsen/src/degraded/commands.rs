@@ -13,9 +13,9 @@ use loadtest::run::CONFIGS_PATH;
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
 use super::ledger::{Item, to_write_outcome};
+use super::runner::{Target, Trial};
 use super::session::Session;
 use super::testbed::Testbed;
-use super::runner::{Target, Trial};
 use crate::api::GROUP;
 
 /// The namespace from which configs are promoted.
@@ -67,7 +67,12 @@ impl Case {
         trial.ledger.write(admin, &self.name(), content).await
     }
 
-    async fn set_instance_enabled(self, trial: &Trial, admin: &Session, is_enabled: bool) -> anyhow::Result<()> {
+    async fn set_instance_enabled(
+        self,
+        trial: &Trial,
+        admin: &Session,
+        is_enabled: bool,
+    ) -> anyhow::Result<()> {
         let address = self.address();
         let output = match is_enabled {
             true => admin.run_cli(&["machine", "online", &address]).await?,

@@ -130,7 +130,9 @@ impl Condition {
             Self::NoMajority => ReplicaState::Isolated,
             Self::TwoDamaged => ReplicaState::Starting,
             _ if !is_affected => ReplicaState::Current,
-            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => ReplicaState::Lagging,
+            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => {
+                ReplicaState::Lagging
+            }
             Self::CutOff => ReplicaState::Isolated,
             Self::RestartedCutOff => ReplicaState::Starting,
             _ => ReplicaState::Current,

@@ -9,9 +9,9 @@ use tokio::time::timeout;
 
 use super::condition::ReplicaState;
 use super::ledger::{Item, to_write_outcome};
+use super::runner::{Target, Trial};
 use super::session::Session;
 use super::testbed::DNS_PORT;
-use super::runner::{Target, Trial};
 
 /// Services with a persistent instance registered before the condition and during it, respectively.
 const EARLY_SERVICE: &str = "early";

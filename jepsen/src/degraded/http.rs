@@ -5,9 +5,9 @@ use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::ledger::Item;
+use super::runner::{Target, Trial};
 use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
-use super::runner::{Target, Trial};
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] under the condition.
@@ -81,7 +81,11 @@ pub(super) async fn check_http(trial: &Trial, target: &Target) {
     tokio::join!(
         write(format!("publish-{node}"), Some(NEW_CONTENT)),
         write(format!("delete-{node}"), None),
-        trial.attempt("ephemeral instance", target.state != ReplicaState::Starting, register),
+        trial.attempt(
+            "ephemeral instance",
+            target.state != ReplicaState::Starting,
+            register
+        ),
     );
 }
 
@@ -106,7 +110,8 @@ async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
             values.is_current_or_stale(value)
         }
         (ReplicaState::Lagging | ReplicaState::Starting, Err(_)) => true,
-        (ReplicaState::Lagging | ReplicaState::Starting, Ok(_)) | (ReplicaState::Current | ReplicaState::Isolated, Err(_)) => false,
+        (ReplicaState::Lagging | ReplicaState::Starting, Ok(_))
+        | (ReplicaState::Current | ReplicaState::Isolated, Err(_)) => false,
     };
     anyhow::ensure!(
         is_allowed,

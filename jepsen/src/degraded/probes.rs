@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::Condition;
 use super::condition::ReplicaState;
-use super::testbed::Testbed;
 use super::runner::{Target, Trial};
+use super::testbed::Testbed;
 use crate::api::Client;
 use crate::node::NodeSpec;
 

@@ -6,9 +6,9 @@ use loadtest::content::SeededRng;
 
 use super::http::NEW_CONTENT;
 use super::ledger::Item;
+use super::runner::Trial;
 use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;
-use super::runner::Trial;
 use crate::api::Outcome;
 
 pub(super) const USER: &str = "bob";

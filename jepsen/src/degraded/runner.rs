@@ -160,7 +160,9 @@ async fn wait_for_target(trial: &Trial, bed: &Testbed, node: usize, admin: &Sess
         .attempt("the replica state", true, || probes::check_state(spec, state))
         .await;
     let session = trial
-        .attempt("login", state != ReplicaState::Starting, || Session::login(spec, ADMIN))
+        .attempt("login", state != ReplicaState::Starting, || {
+            Session::login(spec, ADMIN)
+        })
         .await;
     Target {
         node,

@@ -9,9 +9,9 @@ use anyhow::Context as _;
 use serde_json::json;
 
 use super::http::{NEW_CONTENT, OLD_CONTENT};
+use super::runner::AVAILABILITY_TIMEOUT;
 use super::session::{Session, retry};
 use super::testbed::{Template, Testbed};
-use super::runner::AVAILABILITY_TIMEOUT;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// Configs with a scheduled release: one is due during the condition, the other after the trial.

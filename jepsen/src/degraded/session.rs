@@ -40,7 +40,9 @@ impl Session {
     pub(super) async fn login(spec: &NodeSpec, user: &str) -> anyhow::Result<Session> {
         let mut session = Session::anonymous(spec);
         let login = [("username", user), ("password", PASSWORD)];
-        let response = session.request_json("POST", "/nacos/v1/auth/login", &login).await?;
+        let response = session
+            .request_json("POST", "/nacos/v1/auth/login", &login)
+            .await?;
         session.token = response["accessToken"]
             .as_str()
             .context("the login response contains no token")?

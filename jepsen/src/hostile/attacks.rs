@@ -11,8 +11,8 @@ use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::wire::{
-    RawConnection, STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers, encode_message,
-    encode_reset, encode_http2_frame, gzip_bomb,
+    RawConnection, STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers,
+    encode_http2_frame, encode_message, encode_reset, gzip_bomb,
 };
 
 /// All attacks with their descriptions. `logged`: the log must name the address of the attacker.

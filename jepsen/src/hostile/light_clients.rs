@@ -92,7 +92,8 @@ pub(super) async fn run_provider(number: u16, http: SocketAddr) {
         ..InstanceRequest::default()
     };
     loop {
-        if let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), ignore_pushes())).await
+        if let Ok(Ok(mut sdk)) =
+            timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), ignore_pushes())).await
             && let Ok(Ok(response)) = timeout(SDK_TIMEOUT, sdk.send_request(&register)).await
             && parse_success::<InstanceResponse<'_>>(&response).is_ok()
         {

@@ -140,7 +140,8 @@ fn instance(number: usize) -> Instance<'static> {
 pub(super) async fn run_naming_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
     while diary.is_running() {
-        let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await
+        let Ok(Ok(mut sdk)) =
+            timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await
         else {
             diary.record_error(format!("registry client {key} cannot connect"));
             sleep(SDK_TIMEOUT).await;

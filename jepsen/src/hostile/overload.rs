@@ -96,9 +96,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     }
     let quiet = join_all(judges.iter().map(|judge| judge.run_requests(|round| round < 100))).await;
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
-        scene
-            .report
-            .mark_inconclusive(format!("an SDK request failed before the overload began: {error}"));
+        scene.report.mark_inconclusive(format!(
+            "an SDK request failed before the overload began: {error}"
+        ));
     }
     let (term, setups) = (scene.highest_term().await?, scene.connection_setups().await?);
     let has_ended = AtomicBool::new(false);

@@ -34,7 +34,11 @@ pub(super) struct ProbeResults {
 impl ProbeResults {
     /// Describes the first publishes that took longer than `max`, with the time at which each began.
     pub(super) fn describe_slow_publishes(&self, max: Duration) -> String {
-        let slow = self.publish_timeline.iter().filter(|(_, took)| *took > max).take(12);
+        let slow = self
+            .publish_timeline
+            .iter()
+            .filter(|(_, took)| *took > max)
+            .take(12);
         let slow = slow.map(|(at, took)| format!("{} ms at {at:.1?}", took.as_millis()));
         slow.collect::<Vec<_>>().join(", ")
     }

@@ -65,7 +65,8 @@ impl ClientRecorder {
 pub(super) async fn run_grpc_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
     while diary.is_running() {
-        let mut sdk = match timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await {
+        let mut sdk = match timeout(SDK_TIMEOUT, SdkClient::open(grpc_address(http), Arc::new(|_| {}))).await
+        {
             Ok(Ok(sdk)) => sdk,
             other => {
                 diary.record_error(format!("gRPC client {key} cannot connect: {other:?}"));

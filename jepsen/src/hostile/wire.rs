@@ -85,7 +85,12 @@ impl RawConnection {
         let mut hello = PREFACE.to_vec();
         hello.extend(encode_http2_frame(SETTINGS, 0, 0, &[]));
         if reads {
-            hello.extend(encode_http2_frame(WINDOW_UPDATE, 0, 0, &0x7ffe_0000_u32.to_be_bytes()));
+            hello.extend(encode_http2_frame(
+                WINDOW_UPDATE,
+                0,
+                0,
+                &0x7ffe_0000_u32.to_be_bytes(),
+            ));
         }
         raw.send(&hello).await?;
         // The server's SETTINGS apply from here on. Wait briefly, so that they have almost certainly arrived.

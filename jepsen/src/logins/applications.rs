@@ -175,7 +175,11 @@ impl Applications {
         take(&self.shared.errors)
             .into_iter()
             .for_each(|what| report.add_violation(what));
-        let responses = self.shared.latencies.lock().unwrap_or_else(PoisonError::into_inner);
+        let responses = self
+            .shared
+            .latencies
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         report.add_measurement("request latency, including retries", &*responses);
         report.require(responses.count() > 100, || {
             "too few requests received a response".to_owned()
@@ -289,7 +293,11 @@ impl HttpApplication {
         while started.elapsed() < RETRY_WINDOW * self.shared.timeout_multiplier {
             match self.clients[0].send(request.as_bytes()).await {
                 Outcome::Done(Reply { status: 200, body }) => {
-                    let mut responses = self.shared.latencies.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut responses = self
+                        .shared
+                        .latencies
+                        .lock()
+                        .unwrap_or_else(PoisonError::into_inner);
                     responses.add(started.elapsed());
                     return Some(body);
                 }

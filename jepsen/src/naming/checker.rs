@@ -174,8 +174,9 @@ fn check_losses(
                     break;
                 }
             }
-            let is_his =
-                |shown: &ListedInstance| shown.0 == judged.registration.instance && shown.1 == judged.registration.keeper;
+            let is_his = |shown: &ListedInstance| {
+                shown.0 == judged.registration.instance && shown.1 == judged.registration.keeper
+            };
             // An earlier response from this node contained the registration, so later responses must contain it too.
             if known.is_none() && kept && seen.hosts.iter().any(is_his) && seen.asked >= judged.acknowledged {
                 known = Some(seen.asked);
@@ -263,9 +264,14 @@ fn checked_registration<'r>(
     let until = match registration.end {
         None => Micros::MAX,
         Some(end) if end.how == EndReason::Broken => {
-            let with_its_node = problems.was_dead(registration.node, end.asked.saturating_sub(SECOND), end.asked);
+            let with_its_node =
+                problems.was_dead(registration.node, end.asked.saturating_sub(SECOND), end.asked);
             if with_its_node {
-                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(record, registration, end.asked))
+                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(
+                    record,
+                    registration,
+                    end.asked,
+                ))
             } else {
                 end.asked
             }

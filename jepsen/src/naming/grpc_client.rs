@@ -142,12 +142,18 @@ impl GrpcClient {
             }
         };
         let number = self.instance % SERVICES;
-        let registration_id =
-            self.shared
-                .log
-                .begin_registration(self.instance, number, ClientProtocol::Grpc, node, 30 * SECOND);
+        let registration_id = self.shared.log.begin_registration(
+            self.instance,
+            number,
+            ClientProtocol::Grpc,
+            node,
+            30 * SECOND,
+        );
         let sent = self.shared.log.now();
-        match self.send_instance_request(&mut sdk, REGISTER, registration_id).await {
+        match self
+            .send_instance_request(&mut sdk, REGISTER, registration_id)
+            .await
+        {
             Ok(()) => {
                 self.shared
                     .record_request(node, RequestKind::Register, ClientProtocol::Grpc, sent, None);
@@ -155,14 +161,23 @@ impl GrpcClient {
                 self.shared
                     .log
                     .update_registration(registration_id, |life| life.acknowledged = acknowledged);
-                Some(RegisteredConnection { sdk, node, registration_id })
+                Some(RegisteredConnection {
+                    sdk,
+                    node,
+                    registration_id,
+                })
             }
             Err(reason) => {
                 // The request may still be applied until the server detects that the connection is closed.
                 self.shared.record_unknown_outcome(self.instance);
                 self.record_end(registration_id, EndReason::Broken, sent, None, node);
-                self.shared
-                    .record_request(node, RequestKind::Register, ClientProtocol::Grpc, sent, Some(reason));
+                self.shared.record_request(
+                    node,
+                    RequestKind::Register,
+                    ClientProtocol::Grpc,
+                    sent,
+                    Some(reason),
+                );
                 None
             }
         }
@@ -194,7 +209,13 @@ impl GrpcClient {
     async fn deregister(&mut self, mut held: RegisteredConnection) {
         let asked = self.shared.log.now();
         // Record this before sending the request: from then on, no node is required to list the instance.
-        self.record_end(held.registration_id, EndReason::Deregistered, asked, None, held.node);
+        self.record_end(
+            held.registration_id,
+            EndReason::Deregistered,
+            asked,
+            None,
+            held.node,
+        );
         let outcome = self
             .send_instance_request(&mut held.sdk, DEREGISTER, held.registration_id)
             .await;

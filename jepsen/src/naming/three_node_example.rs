@@ -7,10 +7,10 @@ use loadtest::naming::{INSTANCE_PATH, InstanceList};
 use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
-use crate::three_node_example::start_example_cluster;
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::HEAL_TIMEOUT;
 use crate::node::POLL_INTERVAL;
+use crate::three_node_example::start_example_cluster;
 use crate::verdict::Report;
 
 /// Maximum time until a registration on one node is visible on another. In practice it takes milliseconds.

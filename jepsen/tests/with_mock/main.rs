@@ -14,7 +14,7 @@ use jepsen::chaos::ChaosTimeouts;
 use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::PartitionMethod;
 use jepsen::verdict::{Report, Verdict};
-use jepsen::{three_node_example, chaos, first_starts, kill_all, leader_kill, pause_leader, upgrade};
+use jepsen::{chaos, first_starts, kill_all, leader_kill, pause_leader, three_node_example, upgrade};
 use loadtest::process::ScratchDir;
 use loadtest::run::{Plan, VerificationLevel, Workload};
 

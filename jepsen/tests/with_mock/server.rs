@@ -121,7 +121,10 @@ impl Mock {
                 Some(_) => self.listen(&parameters),
                 None => self.handle_request(&method, path, &parameters),
             };
-            let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", response.len());
+            let head = format!(
+                "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n",
+                response.len()
+            );
             if writer.write_all(format!("{head}{response}").as_bytes()).is_err() {
                 return;
             }

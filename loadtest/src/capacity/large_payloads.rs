@@ -12,7 +12,7 @@ use proto::nacos::naming::NotifySubscriberRequest;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CapacityPlan, LabelledResults, REQUEST_TIMEOUT, for_each_client, bytes_to_mib, register, send_request,
+    CapacityPlan, LabelledResults, REQUEST_TIMEOUT, bytes_to_mib, for_each_client, register, send_request,
     subscribe_request,
 };
 use crate::content::SeededRng;
@@ -108,7 +108,11 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
         parse_success::<ConfigPublishResponse<'_>>(&send_request(&mut other, &publish).await?)?;
     }
     let mut readers = plan.open_clients(plan.scale_count(200)).await?;
-    let (before, large, is_over) = (plan.usage()?, config_query_request("large"), AtomicBool::new(false));
+    let (before, large, is_over) = (
+        plan.usage()?,
+        config_query_request("large"),
+        AtomicBool::new(false),
+    );
     let reading = async {
         let sizes = try_join_all(readers.iter_mut().map(|sdk| sdk.send_and_count_bytes(&large))).await;
         is_over.store(true, Relaxed);
@@ -118,7 +122,9 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
         let (mut longest, mut rss_bytes) = (Duration::ZERO, 0);
         while !is_over.load(Relaxed) {
             let started = Instant::now();
-            parse_success::<ConfigQueryResponse<'_>>(&send_request(&mut other, &config_query_request("small")).await?)?;
+            parse_success::<ConfigQueryResponse<'_>>(
+                &send_request(&mut other, &config_query_request("small")).await?,
+            )?;
             longest = longest.max(started.elapsed());
             rss_bytes = rss_bytes.max(plan.usage()?.rss_bytes);
             sleep(POLL_INTERVAL).await;
@@ -141,7 +147,10 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
     Ok(vec![
         ("readers", sizes.len() as f64),
         ("MB sent", sizes.iter().sum::<usize>() as f64 / 1e6),
-        ("MiB of growth", bytes_to_mib(rss_bytes.saturating_sub(before.rss_bytes))),
+        (
+            "MiB of growth",
+            bytes_to_mib(rss_bytes.saturating_sub(before.rss_bytes)),
+        ),
         ("ms for a small read at most", longest.as_secs_f64() * 1e3),
     ])
 }

@@ -31,7 +31,10 @@ const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<LabelledResults> {
     let are_listeners = case == Case::Listeners;
     let count = plan.scale_count(WATCHING_CLIENTS);
-    let each = plan.items_per_owner.unwrap_or(if are_listeners { 467 } else { 100 }).max(2);
+    let each = plan
+        .items_per_owner
+        .unwrap_or(if are_listeners { 467 } else { 100 })
+        .max(2);
     let watch = async |client: usize, sdk: &mut SdkClient, numbers: Range<usize>| {
         let owner = if plan.own_names { client } else { 0 };
         let names = numbers.map(|number| format!("application-{owner:05}-name-{number:05}.yaml"));
@@ -54,7 +57,10 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
     .await?;
     sleep(SETTLE_DELAY).await;
     let full = plan.usage()?;
-    anyhow::ensure!(clients.iter().all(SdkClient::is_usable), "the node closed a connection");
+    anyhow::ensure!(
+        clients.iter().all(SdkClient::is_usable),
+        "the node closed a connection"
+    );
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),

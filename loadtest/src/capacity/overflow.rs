@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use super::{
-    CONCURRENCY, CapacityPlan, LabelledResults, for_each_client, listen, bytes_to_mib, register, send_request,
+    CONCURRENCY, CapacityPlan, LabelledResults, bytes_to_mib, for_each_client, listen, register, send_request,
 };
 use crate::grpc::{SdkClient, parse_success};
 use crate::metrics::fetch_metric;

@@ -20,11 +20,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::lists::{SERVICE_SIZE, ServiceView};
 use crate::content::SeededRng;
-use crate::results::{histogram, record_latency};
 use crate::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
 use crate::lock_ignoring_poison;
 use crate::naming::fanout::{CHANGE_METADATA_KEY, register};
 use crate::naming::{GROUP, instance_number};
+use crate::results::{histogram, record_latency};
 
 /// Number of services that an application subscribes to, if that many exist.
 const SUBSCRIPTIONS: usize = 30;
@@ -246,7 +246,11 @@ async fn run_on_node(
     }
 }
 
-async fn start_application(company: &Arc<SimulatedApplications>, number: usize, node: usize) -> anyhow::Result<SdkClient> {
+async fn start_application(
+    company: &Arc<SimulatedApplications>,
+    number: usize,
+    node: usize,
+) -> anyhow::Result<SdkClient> {
     let reported = Arc::clone(company);
     let on_push: PushHandler = Arc::new(move |push| {
         if push.type_name() == NotifySubscriberRequest::TYPE

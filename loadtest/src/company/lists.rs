@@ -71,7 +71,11 @@ mod tests {
                     .find(|(of, _)| *of == application)
                     .map_or(0, |found| found.1)
             };
-            (news.is_incomplete, news.changed, known.is_up_to_date(2, version_of))
+            (
+                news.is_incomplete,
+                news.changed,
+                known.is_up_to_date(2, version_of),
+            )
         };
         assert_eq!(take(1, &[(20, 1)]), (false, vec![], false));
         assert_eq!(take(2, &[(20, 1), (21, 1)]), (false, vec![], false));

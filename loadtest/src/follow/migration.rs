@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 pub use super::ledger::ListStats;
 use super::ledger::{LivenessTracker, RegistrySide};
-use super::service_name;
 use super::servers::{GROUP, RegistryClient, ServerBinary};
+use super::service_name;
 use crate::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
 use crate::metrics::metrics_text;
 use crate::naming::InstanceList;
@@ -316,7 +316,11 @@ async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledge
     }
 }
 
-async fn connect_and_subscribe(at: SocketAddr, services: u32, on_push: &PushHandler) -> anyhow::Result<SdkClient> {
+async fn connect_and_subscribe(
+    at: SocketAddr,
+    services: u32,
+    on_push: &PushHandler,
+) -> anyhow::Result<SdkClient> {
     let mut sdk = SdkClient::open(grpc_address(at), Arc::clone(on_push)).await?;
     for number in 0..services {
         let name = service_name(number);

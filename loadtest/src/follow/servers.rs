@@ -34,7 +34,9 @@ pub struct ServerBinary {
 impl ServerBinary {
     /// Returns a peer description from which the server can be started.
     pub(super) fn to_peer(&self, nodes: usize) -> Peer {
-        let nodes = (1..=nodes).map(|number| self.node_description(number, nodes)).collect();
+        let nodes = (1..=nodes)
+            .map(|number| self.node_description(number, nodes))
+            .collect();
         Peer {
             name: if self.is_r_nacos { "r-nacos" } else { "rnacos" }.to_owned(),
             nodes,

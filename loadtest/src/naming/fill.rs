@@ -14,12 +14,12 @@ use tokio::time::{Instant, sleep, timeout};
 use super::fanout::register;
 use super::heartbeats::HeartbeatClients;
 use super::{InstanceList, list_request};
-use crate::results::Latency;
 use crate::grpc::{SdkClient, ignore_pushes, wait_until_open};
 use crate::http::Connection;
-use crate::procfs;
-use crate::run::resolve_addresses;
 use crate::idle_connections::open_many;
+use crate::procfs;
+use crate::results::Latency;
+use crate::run::resolve_addresses;
 use crate::stored_configs::join_all;
 use crate::traffic::Traffic;
 
@@ -305,7 +305,9 @@ impl FilledServer {
         self.results.missing += swept.missing;
         self.results.load = Some(RestartResults {
             seconds: started.elapsed().as_secs_f64(),
-            first_answer_seconds: swept.first_response.map_or(0.0, |at| (at - started).as_secs_f64()),
+            first_answer_seconds: swept
+                .first_response
+                .map_or(0.0, |at| (at - started).as_secs_f64()),
             partial: (swept.partial, swept.empty),
             peer_bytes: traffic.map(|(now, before)| now.bytes_since(&before)),
         });
@@ -501,7 +503,10 @@ mod tests {
             };
             let mut pairs = BTreeSet::new();
             for instance in 0..instances {
-                assert!(pairs.insert((plan.service_for_instance(instance), plan.owning_connection(instance))));
+                assert!(pairs.insert((
+                    plan.service_for_instance(instance),
+                    plan.owning_connection(instance)
+                )));
             }
             let sum: usize = (0..services).map(|service| plan.instance_count(service)).sum();
             assert_eq!(sum, instances as usize);

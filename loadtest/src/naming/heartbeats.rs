@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Registration, heartbeat_code};
 use crate::content::SeededRng;
-use crate::results::{histogram, record_latency};
 use crate::http::Connection;
+use crate::results::{histogram, record_latency};
 
 /// Interval between two heartbeats of an instance, the same as in SDKs.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);

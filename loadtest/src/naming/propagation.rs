@@ -19,9 +19,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
 use super::{InstanceList, Registration, instance_number, list_request};
-use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
 use crate::http::Connection;
+use crate::results::{Latency, histogram, record_latency};
 use crate::run::resolve_addresses;
 use crate::stored_configs::join_all;
 
@@ -144,7 +144,11 @@ impl Node {
             let response = timeout(PROPAGATION_TIMEOUT, self.http.exchange(&request))
                 .await
                 .context("list")??;
-            if response.status == 200 && InstanceList::parse(response.body)?.instances().contains(&instance) {
+            if response.status == 200
+                && InstanceList::parse(response.body)?
+                    .instances()
+                    .contains(&instance)
+            {
                 return Ok(Some(Instant::now()));
             }
             sleep(POLL_INTERVAL).await;

@@ -19,11 +19,11 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::InstanceList;
 use super::fanout::{register, subscribe};
-use crate::results::{Latency, histogram, record_latency};
 use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
-use crate::procfs;
-use crate::run::resolve_addresses;
 use crate::idle_connections::open_many;
+use crate::procfs;
+use crate::results::{Latency, histogram, record_latency};
+use crate::run::resolve_addresses;
 
 /// Maximum time to open a connection and register over it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);

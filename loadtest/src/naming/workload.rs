@@ -12,9 +12,9 @@ use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryR
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_code, list_request};
-use crate::results::Errors;
 use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::http::Connection;
+use crate::results::Errors;
 use crate::run::{
     CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
     classify_call_error,
@@ -189,7 +189,8 @@ impl NamingClientState {
             self.seen.insert(service, response.json().to_vec());
             return Ok(());
         }
-        let shown = String::from_utf8_lossy(response.json().get(..200).unwrap_or(response.json())).into_owned();
+        let shown =
+            String::from_utf8_lossy(response.json().get(..200).unwrap_or(response.json())).into_owned();
         Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }
 
@@ -208,7 +209,9 @@ async fn register_over_grpc(sdk: &mut SdkClient, service: &str, instance: u32) -
         instance,
         metadata: "",
     };
-    let response = sdk.send_request(&registration.grpc_request(REGISTER, &[])).await?;
+    let response = sdk
+        .send_request(&registration.grpc_request(REGISTER, &[]))
+        .await?;
     parse_success::<InstanceResponse<'_>>(&response).map_err(classify_call_error)?;
     Ok(())
 }
@@ -248,7 +251,10 @@ pub(crate) struct PrefilledInstances {
 }
 
 /// Registers the instances for the heartbeats or list queries of the run, and waits until every address has them.
-pub(crate) async fn prefill_instances(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Result<PrefilledInstances> {
+pub(crate) async fn prefill_instances(
+    plan: &Plan,
+    addresses: &[SocketAddr],
+) -> anyhow::Result<PrefilledInstances> {
     let layout = InstanceLayout::new(plan);
     if plan.check == VerificationLevel::Length || plan.workload.is_register() {
         return Ok(PrefilledInstances::default());
@@ -293,7 +299,8 @@ pub(crate) async fn prefill_instances(plan: &Plan, addresses: &[SocketAddr]) -> 
             owners.push(sdk);
         }
     }
-    let expected = (0..services).map(|service| (service, InstanceLayout::prefilled_instances(service).collect()));
+    let expected =
+        (0..services).map(|service| (service, InstanceLayout::prefilled_instances(service).collect()));
     let errors = wait_until_listed(&layout, addresses, expected.collect()).await?;
     anyhow::ensure!(
         errors.total() == 0,
@@ -456,7 +463,11 @@ async fn wait_until_deregistered(
     {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         let mut connection = Connection::open(addresses[0]).await?;
-        list_request(&mut request, &addresses[0].to_string(), &layout.service_name(service));
+        list_request(
+            &mut request,
+            &addresses[0].to_string(),
+            &layout.service_name(service),
+        );
         while Instant::now() < deadline {
             let response = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             if InstanceList::parse(response.body).is_ok_and(|listed| listed.hosts.is_empty()) {

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     Body, Boot, Config, Configuration, Effects, Entry, EntryKind, HardState, Identity, Incarnation, Index,
-    Input, LoadRequest, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId,
-    Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Term,
+    Input, LoadRequest, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal,
+    ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Term,
 };
 
 /// Contents of a node's disk.
@@ -437,7 +437,10 @@ impl Cluster {
     }
 
     pub(crate) fn propose(&mut self, id: u64, payloads: &[&str]) {
-        let proposals = payloads.iter().map(|payload| self.new_proposal(payload)).collect();
+        let proposals = payloads
+            .iter()
+            .map(|payload| self.new_proposal(payload))
+            .collect();
         self.step(id, Input::Propose(proposals));
     }
 

@@ -4,9 +4,9 @@
 //! Most tests run one real node with an in-memory disk, act as its peers, and inspect every message that it sends.
 //! Claims about several nodes are tested on a full cluster.
 
+mod data_loss;
 mod elections;
 mod hazards;
-mod data_loss;
 mod membership;
 mod replication;
 mod snapshots;

@@ -17,8 +17,8 @@ use raft::{
 };
 
 use super::bug::SimBug;
-use super::state_machine::{StateMachine, decode_configuration};
 use super::rng::SeededRng;
+use super::state_machine::{StateMachine, decode_configuration};
 
 /// A simulated log: its compaction point and the entries after it.
 #[derive(Clone, Debug, Default)]
@@ -395,7 +395,9 @@ impl Disk {
 
     /// The log that survives a power cut.
     pub(crate) fn durable_log(&self) -> &Log {
-        self.stable_storage.as_ref().map_or(&self.log, |platter| &platter.log)
+        self.stable_storage
+            .as_ref()
+            .map_or(&self.log, |platter| &platter.log)
     }
 
     /// The term and vote that survive a power cut. They are stored both in the log and with the recorded
@@ -658,7 +660,10 @@ impl Disk {
 
     /// Opens the disk and performs crash recovery, like the real storage.
     pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> OpenedDisk {
-        assert!(self.inflight_write.is_none() && self.queue.is_empty(), "opened twice");
+        assert!(
+            self.inflight_write.is_none() && self.queue.is_empty(),
+            "opened twice"
+        );
         self.mark.boot = Boot(self.mark.boot.0 + 1);
         self.merge_votes();
         self.finish_reset();

@@ -1,8 +1,8 @@
 //! Executes the effects of a core like the real runtime, and checks each of them.
 
 use raft::{
-    Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, LoadRequest, Message, NodeId, Persist, RoleChange,
-    RoleKind, SnapshotWork,
+    Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, LoadRequest, Message, NodeId, Persist,
+    RoleChange, RoleKind, SnapshotWork,
 };
 
 use super::bug::SimBug;
@@ -11,10 +11,10 @@ use super::invariants::{
     CheckResult, Violation, bounded_terms, configuration_safety, durable_promises, justified_suspicion,
     leader_completeness, monotone_progress, quorum_durability, suspects_do_not_count,
 };
-use super::state_machine::ApplyOutcome;
 use super::network::Envelope;
 use super::node::{Process, is_configuration};
 use super::plan::MICROS_PER_MS;
+use super::state_machine::ApplyOutcome;
 use super::world::{SimEvent, World};
 
 impl World {
@@ -482,7 +482,9 @@ impl World {
             .history
             .record_applied_entry(entry, &node.disk.machine, process.term)?;
         if first {
-            self.oracle.exactly_once.record_applied_outcome(entry.index(), outcome)?;
+            self.oracle
+                .exactly_once
+                .record_applied_outcome(entry.index(), outcome)?;
             if entry.kind == EntryKind::Configuration {
                 self.counters.changes_committed += 1;
                 self.count_rejoins(at);

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
 
 use super::invariants::{CheckResult, Violation, acknowledged_writes};
-use super::state_machine::KEYS_MAX;
 use super::node::SessionState;
 use super::plan::MICROS_PER_MS;
+use super::state_machine::KEYS_MAX;
 use super::world::World;
 
 /// Timeout of the healing phase, in virtual time. Elections take at most a few seconds with the longest timeouts of any

@@ -14,8 +14,8 @@ use super::invariants::configuration_safety::Memberships;
 use super::invariants::linearizable_reads::ClientObservations;
 use super::invariants::monotone_progress::MonotonicCounters;
 use super::invariants::suspects_do_not_count::VoteGrants;
-use super::state_machine::{Command, OpId, SESSION_WINDOW_SIZE};
 use super::plan::NODES_MAX;
+use super::state_machine::{Command, OpId, SESSION_WINDOW_SIZE};
 
 /// A simulated node.
 pub(crate) struct Node {

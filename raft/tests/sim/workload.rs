@@ -5,9 +5,9 @@ use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, Re
 
 use super::bug::SimBug;
 use super::invariants::{CheckResult, is_quorum, linearizable_reads};
-use super::state_machine::ApplyOutcome;
 use super::node::{PendingRead, SessionState};
 use super::plan::MICROS_PER_MS;
+use super::state_machine::ApplyOutcome;
 use super::world::World;
 
 /// Time after which a write without a response is retried.
@@ -67,7 +67,9 @@ impl World {
                 if requested_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
                     return Ok(());
                 }
-                process.proposer.session = SessionState::Opening { requested_us: Some(now) };
+                process.proposer.session = SessionState::Opening {
+                    requested_us: Some(now),
+                };
                 let open = process.proposer.open_session_proposal();
                 self.step(at, Input::Propose(vec![open]))
             }
@@ -173,7 +175,9 @@ impl World {
                 proposer.session = SessionState::Closed;
                 return Ok(());
             }
-            ApplyOutcome::Written { key, version, .. } => self.oracle.observations.observe_version(key, version),
+            ApplyOutcome::Written { key, version, .. } => {
+                self.oracle.observations.observe_version(key, version)
+            }
             _ => {}
         }
         self.counters.writes_acked += 1;

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use raft::{
-    Body, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Input, LoadRequest, NodeId, Raft, RoleKind,
-    Term,
+    Body, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Input, LoadRequest, NodeId, Raft,
+    RoleKind, Term,
 };
 
 use super::counters::Counters;
@@ -14,12 +14,12 @@ use super::invariants::configuration_safety::Memberships;
 use super::invariants::monotone_progress::MonotonicCounters;
 use super::invariants::suspects_do_not_count::VoteGrants;
 use super::invariants::{CheckResult, deferrable_ticks, justified_suspicion};
-use super::state_machine::{KEYS_MAX, OpId};
 use super::network::Network;
 use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;
 use super::plan::{MICROS_PER_MS, NODES_MAX, SimParameters};
 use super::rng::SeededRng;
+use super::state_machine::{KEYS_MAX, OpId};
 
 /// A scheduled event. Events of a process carry its generation (`life`).
 #[derive(Clone, Debug)]

@@ -68,7 +68,8 @@ async fn response_with_content(
     request: &ConfigQueryRequest<'_>,
 ) -> EncodedResponse {
     let (response, id) = (response_without_content(reading), request.request_id.clone());
-    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| response.md5.as_deref() == Some(known)) {
+    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| response.md5.as_deref() == Some(known))
+    {
         return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
     }
     if let Some(json) = call
@@ -91,7 +92,10 @@ async fn response_with_content(
     )
 }
 
-async fn read_config(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<ServedVersion>, Failure> {
+async fn read_config(
+    call: &Call,
+    request: &ConfigQueryRequest<'_>,
+) -> Result<Option<ServedVersion>, Failure> {
     guard::authorize_request(call, request).await?;
     let key = config_name(&request.tenant, &request.group, &request.data_id).key()?;
     let tag = non_blank_value(request.tag.as_ref());

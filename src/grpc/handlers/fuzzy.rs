@@ -108,7 +108,10 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
 }
 
 /// Applies the client's current permissions to the names that it is notified of.
-pub(super) fn recheck_watch_permissions(client: &Client, permissions: &ClientPermissions<'_>) -> PermissionReview {
+pub(super) fn recheck_watch_permissions(
+    client: &Client,
+    permissions: &ClientPermissions<'_>,
+) -> PermissionReview {
     let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, permissions)
         + recheck_watch_permissions_for_kind::<ServiceKey>(client, permissions);
     PermissionReview {

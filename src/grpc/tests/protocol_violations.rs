@@ -214,7 +214,10 @@ async fn ten_megabyte_messages_work_in_both_directions() {
         ..ConfigQueryRequest::default()
     };
     let response = client.call(&query).await.expect_response();
-    assert_eq!(json(&response)["content"].as_str().map(str::len), Some(10_000_000));
+    assert_eq!(
+        json(&response)["content"].as_str().map(str::len),
+        Some(10_000_000)
+    );
 }
 
 #[tokio::test(start_paused = true)]

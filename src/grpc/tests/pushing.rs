@@ -26,25 +26,29 @@ async fn push_config_change(client: &grpc::Client, data_id: &str) -> Result<(), 
 async fn ack_is_matched_by_id_regardless_of_type() {
     let port = TestGrpcPort::open();
     let (_client, mut stream, ours) = port.registered_client().await;
-    let (first, second, ()) = tokio::join!(push_config_change(&ours, "a"), push_config_change(&ours, "b"), async {
-        let (a, b) = (stream.next().await.unwrap(), stream.next().await.unwrap());
-        assert_eq!(
-            (json(&a)["dataId"].as_str(), json(&b)["dataId"].as_str()),
-            (Some("a"), Some("b"))
-        );
-        assert!(json(&a)["headers"].is_object());
-        stream
-            .send_with_type(
-                "NotifySubscriberResponse",
-                br#"{"requestId":"999","resultCode":200}"#,
-            )
-            .await;
-        stream
-            .send_with_type("NotifySubscriberResponse", br#"{"resultCode":200}"#)
-            .await;
-        stream.acknowledge(&b, "NotifySubscriberResponse", 500).await;
-        stream.acknowledge(&a, "NotifySubscriberResponse", 200).await;
-    });
+    let (first, second, ()) = tokio::join!(
+        push_config_change(&ours, "a"),
+        push_config_change(&ours, "b"),
+        async {
+            let (a, b) = (stream.next().await.unwrap(), stream.next().await.unwrap());
+            assert_eq!(
+                (json(&a)["dataId"].as_str(), json(&b)["dataId"].as_str()),
+                (Some("a"), Some("b"))
+            );
+            assert!(json(&a)["headers"].is_object());
+            stream
+                .send_with_type(
+                    "NotifySubscriberResponse",
+                    br#"{"requestId":"999","resultCode":200}"#,
+                )
+                .await;
+            stream
+                .send_with_type("NotifySubscriberResponse", br#"{"resultCode":200}"#)
+                .await;
+            stream.acknowledge(&b, "NotifySubscriberResponse", 500).await;
+            stream.acknowledge(&a, "NotifySubscriberResponse", 200).await;
+        }
+    );
     assert_eq!(first, Ok(()));
     assert!(matches!(second, Err(PushError::Refused { code: 0, .. })));
 }
@@ -70,7 +74,10 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
     let push = stream.next().await.unwrap();
     stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     let pushes = &port.metrics.pushes;
-    assert_eq!((pushes.sent.load(Relaxed), pushes.timed_out.load(Relaxed)), (2, 1));
+    assert_eq!(
+        (pushes.sent.load(Relaxed), pushes.timed_out.load(Relaxed)),
+        (2, 1)
+    );
 }
 
 /// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.

@@ -121,7 +121,10 @@ const ROWS: &[HandlerEntry] = rows! {
     ConfigRemoveRequest => ConfigRemoveResponse: remove;
 };
 
-async fn handle_health_check<'a>(_: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckResponse<'a>, Failure> {
+async fn handle_health_check<'a>(
+    _: &Call,
+    _: HealthCheckRequest<'_>,
+) -> Result<HealthCheckResponse<'a>, Failure> {
     Ok(HealthCheckResponse::ok())
 }
 

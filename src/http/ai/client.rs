@@ -7,7 +7,7 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, HeaderValue};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
 
-use super::request::{OK, requested_namespace, non_blank_param, required_param};
+use super::request::{OK, non_blank_param, requested_namespace, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
@@ -135,7 +135,10 @@ fn heartbeat_timing() -> Value {
 }
 
 fn parse_registration(call: &Call<'_>) -> Result<McpEndpointRegistration> {
-    let (namespace, server) = (requested_namespace(call)?, required_param(&call.params, "mcpName")?);
+    let (namespace, server) = (
+        requested_namespace(call)?,
+        required_param(&call.params, "mcpName")?,
+    );
     let port = required_param(&call.params, "port")?;
     Ok(McpEndpointRegistration {
         namespace,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::request::twins;
-use super::request::{self, OK, requested_namespace, non_blank_param, required_param};
+use super::request::{self, OK, non_blank_param, requested_namespace, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route};
 use crate::service::ai::skills::resource_key;
@@ -51,7 +51,11 @@ pub(super) fn requested_resource_key(call: &Call<'_>) -> Result<Key> {
     } else {
         (Kind::Skill, "skillName")
     };
-    resource_key(kind, &requested_namespace(call)?, required_param(&call.params, parameter)?)
+    resource_key(
+        kind,
+        &requested_namespace(call)?,
+        required_param(&call.params, parameter)?,
+    )
 }
 
 /// Parses a scope: true for `PUBLIC`, false for `PRIVATE`.

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::request::twins;
 use super::request::{
-    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
+    OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::lifecycle::{self, requested_resource_key};
 use super::request::twins;
 use super::request::{
-    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
+    OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
@@ -91,7 +91,9 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
                 && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.paginate(found);
-        list.reply(PageJson::with_lazy_items(&found, |(name, resource)| summary_json(name, resource)))
+        list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
+            summary_json(name, resource)
+        }))
     })
 }
 

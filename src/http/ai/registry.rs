@@ -11,7 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
-use super::request::{requested_namespace, non_blank_param};
+use super::request::{non_blank_param, requested_namespace};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
@@ -218,7 +218,11 @@ fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
             let name = string_field(server, "name").unwrap_or_default();
             // Skip a server that was deleted concurrently or is unreadable after an edit, so that the others are still
             // listed.
-            shown.extend(reader.server_json(&namespace, name, wanted.version.as_deref()).ok());
+            shown.extend(
+                reader
+                    .server_json(&namespace, name, wanted.version.as_deref())
+                    .ok(),
+            );
             last = Some(name);
         }
         let next = last.filter(|_| rest.next().is_some());
@@ -427,7 +431,10 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
             let text = text.to_lowercase();
             words.split_whitespace().all(|word| text.contains(word))
         };
-        let found = reader.installable_skills(&namespace).filter(has_words).take(limit);
+        let found = reader
+            .installable_skills(&namespace)
+            .filter(has_words)
+            .take(limit);
         let found = found.map(|(name, resource, _)| {
             json!({
                 "id": name,

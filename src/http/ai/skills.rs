@@ -10,7 +10,7 @@ use super::lifecycle::{is_public_scope, requested_resource_key};
 use super::prompt::{self, add_version, published_version_json, version_in_any_state, version_json};
 use super::request::twins;
 use super::request::{
-    OK, apply_change, requested_namespace, non_blank_param, name_pattern, required_param, visibility_filter,
+    OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
@@ -137,7 +137,11 @@ fn new_version(call: &Call<'_>) -> Result<NewVersion> {
 /// Creates a draft from a zip file with one skill, and responds with its name. As in Nacos, `targetVersion` applies
 /// only if the files specify no version. `version` always applies.
 fn upload(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, mut new) = (requested_namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
+    let (namespace, file, mut new) = (
+        requested_namespace(&call)?,
+        uploaded_file(&call)?,
+        new_version(&call)?,
+    );
     let version = non_blank_param(&call.params, "version").map(str::to_owned);
     apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
@@ -172,7 +176,11 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
 fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, new) = (requested_namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
+    let (namespace, file, new) = (
+        requested_namespace(&call)?,
+        uploaded_file(&call)?,
+        new_version(&call)?,
+    );
     apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
         let (skills, failed) = Skill::all_from_files(resources.unpack_skill(file).await?);

@@ -83,7 +83,9 @@ fn actuator_liveness(_call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn actuator_readiness(call: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(actuator_reply(check_readiness(&call).is_ok())))
+    Ok(HandlerOutput::Ready(actuator_reply(
+        check_readiness(&call).is_ok(),
+    )))
 }
 
 fn actuator_reply(is_up: bool) -> Reply {

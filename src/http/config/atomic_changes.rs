@@ -157,7 +157,9 @@ fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let message = call
         .params
         .first_present(&["message", "publishMessage", "changeMessage"]);
-    message.unwrap_or_default().clone_into(&mut caller.release_options.reason);
+    message
+        .unwrap_or_default()
+        .clone_into(&mut caller.release_options.reason);
     let mut release = Release::default();
     for change in &changes {
         change.add_to_release(&mut release, configs, namespace, &caller)?;

@@ -251,7 +251,11 @@ fn listeners_of_config(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/v1/cs/communication/configWatchers`: addresses that listen to a config on this node only.
 fn list_local_listeners(call: Call<'_>) -> Result<HandlerOutput> {
-    let found = call.services.configs.listeners.local_listeners(&call.config_key()?);
+    let found = call
+        .services
+        .configs
+        .listeners
+        .local_listeners(&call.config_key()?);
     call.reply(ListenersJson {
         collect_status: None,
         listeners: md5_by_address(found),
@@ -319,7 +323,9 @@ fn ip_param<'a>(params: &'a Params<'_>) -> Result<&'a str> {
 }
 
 /// Maps configs to their MD5s, keyed by the Nacos group key `dataId+group[+tenant]`.
-fn md5_by_group_key(found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>) -> BTreeMap<String, String> {
+fn md5_by_group_key(
+    found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>,
+) -> BTreeMap<String, String> {
     found
         .map(|(key, seen)| {
             let mut text = format!("{}+{}", key.data_id(), key.group());

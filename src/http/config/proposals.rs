@@ -59,7 +59,9 @@ pub(super) struct SavedProposalJson {
 /// The proposals that the client may read, or only the one with the number `id`.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.get("id").filter(|text| !text.is_empty());
-    let id = id.map(|text| form::parse_numeric_param(text, "long")).transpose()?;
+    let id = id
+        .map(|text| form::parse_numeric_param(text, "long"))
+        .transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.list(&caller, id).await })
 }

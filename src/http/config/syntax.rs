@@ -22,7 +22,12 @@ fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let rules = call.services.configs.releases.syntax.rules(&requested_namespace(&call)?)?;
+    let rules = call
+        .services
+        .configs
+        .releases
+        .syntax
+        .rules(&requested_namespace(&call)?)?;
     call.reply(rules)
 }
 

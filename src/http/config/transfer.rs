@@ -10,12 +10,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::selection::{self, parse_config_ids};
-use crate::http::response_body::{Content, ChunkWriter};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, CodedJson, Reply};
+use crate::http::response_body::{ChunkWriter, Content};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::transfer::{ImportConflictPolicy, ImportTarget, TransferResult};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
@@ -104,10 +104,11 @@ fn validate_namespace(namespace: Option<&str>) -> Result<NamespaceId> {
 fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<ImportTarget> {
     let caller = call.caller_with_release_options()?;
     let everything = Resource::all(Kind::Config, namespace.as_str());
-    call.services
-        .configs
-        .releases
-        .check_permission(&caller, everything, caller.release_options.required_action())?;
+    call.services.configs.releases.check_permission(
+        &caller,
+        everything,
+        caller.release_options.required_action(),
+    )?;
     let policy = call.params.get("policy").map(str::trim).unwrap_or_default();
     let policy = match policy {
         "" => ImportConflictPolicy::Abort,
@@ -211,7 +212,10 @@ fn add_unrecognized_files(data: &mut Value, names: &[String]) {
 
 /// Imports the configs of a file. With `dryRun=true`, only reports what would happen.
 pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let (target, dialect) = (parse_import_target(&call, requested_namespace(&call)?)?, call.route.dialect);
+    let (target, dialect) = (
+        parse_import_target(&call, requested_namespace(&call)?)?,
+        call.route.dialect,
+    );
     let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
     let source: Box<dyn Source> = match (large, call.request.file()?) {
         (Some(upload), _) => Box::new(upload),

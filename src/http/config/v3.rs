@@ -102,13 +102,15 @@ fn config_detail_json(detail: &EntryWithAuthor) -> Value {
 /// GET: a config. If it does not exist, consoles get an empty response instead of an error.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, console) = (call.config_key()?, call.is_for_console());
-    call.reply_blocking(move |services| match super::reading::read_config_details(services, &key)? {
-        Some(found) => Ok(config_detail_json(&found)),
-        None if console => Ok(Value::Null),
-        None => Err(Error::NotFound(
-            "Config not exist, please publish Config first.".to_owned(),
-        )),
-    })
+    call.reply_blocking(
+        move |services| match super::reading::read_config_details(services, &key)? {
+            Some(found) => Ok(config_detail_json(&found)),
+            None if console => Ok(Value::Null),
+            None => Err(Error::NotFound(
+                "Config not exist, please publish Config first.".to_owned(),
+            )),
+        },
+    )
 }
 
 /// POST: publishes a config.

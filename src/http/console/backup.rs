@@ -6,10 +6,10 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Response, StatusCode};
 use serde::Serialize;
 
-use crate::http::response_body::Content;
 use crate::http::guard;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply, TEXT};
+use crate::http::response_body::Content;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::backup::{BackupResults, BackupScope};

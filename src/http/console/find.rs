@@ -12,11 +12,11 @@ use super::lost_services::PageWithLostServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, InstanceWithHealthJson};
-use crate::http::pagination::{PageJson, parse_page_v3, page_range};
+use crate::http::pagination::{PageJson, page_range, parse_page_v3};
 use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::config::find::{ConfigSearchHit, Line, Order, ConfigSearchQuery};
+use crate::service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, Order};
 use crate::service::naming::find::{MachineFilter, MachineInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchPattern;
@@ -94,11 +94,14 @@ fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
         },
     };
     call.reply_with_list(move |services, list| {
-        let found = services
-            .configs
-            .find_configs(&namespaces_to_search(services, one), &search, page, &visible)?;
+        let found =
+            services
+                .configs
+                .find_configs(&namespaces_to_search(services, one), &search, page, &visible)?;
         let room = Cell::new(if with_text { TOTAL_CONTENT_BYTES_MAX } else { 0 });
-        list.reply(PageJson::with_lazy_items(&found, |hit| config_hit_json(hit, &room)))
+        list.reply(PageJson::with_lazy_items(&found, |hit| {
+            config_hit_json(hit, &room)
+        }))
     })
 }
 
@@ -198,10 +201,11 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
     };
     call.reply_with_list(move |services, list| {
         let namespaces = namespaces_to_search(services, one);
-        let found = services
-            .naming
-            .registry
-            .search_services(&namespaces, &wanted, page_range(page), &visible);
+        let found =
+            services
+                .naming
+                .registry
+                .search_services(&namespaces, &wanted, page_range(page), &visible);
         let (troubled, instances, out) = (found.unhealthy, found.instances, found.offline);
         let found = Page::new(page, found.count, found.listed);
         let (lost, lost_count) =

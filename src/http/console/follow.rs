@@ -54,10 +54,13 @@ fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
             "the request body is larger than {SYNC_BASE_BYTES_MAX} bytes: send the entries in batches"
         )));
     }
-    let invalid =
-        |reason: &dyn std::fmt::Display| Error::Invalid(format!("invalid list of sync base entries: {reason}"));
+    let invalid = |reason: &dyn std::fmt::Display| {
+        Error::Invalid(format!("invalid list of sync base entries: {reason}"))
+    };
     let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
-    let entries = rows.iter().map(|row| row.parse().map_err(|reason| invalid(&reason)));
+    let entries = rows
+        .iter()
+        .map(|row| row.parse().map_err(|reason| invalid(&reason)));
     let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
     call.await_and_reply_success(
         async move { services.migration.follow.store_base(entries).await },
@@ -93,7 +96,10 @@ fn preview_sync(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let (task, options) = parse_sync_task(&call)?;
-    let (parts, caller) = (Arc::clone(&call.services.migration.sync_dependencies), call.caller());
+    let (parts, caller) = (
+        Arc::clone(&call.services.migration.sync_dependencies),
+        call.caller(),
+    );
     call.await_and_reply_success(
         async move { parts.start_sync(task, options, &caller).await },
         true,

@@ -167,7 +167,9 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
         ("", user) => {
             ImportSource::from_server(url, Credentials::Password(user.to_owned(), vec![password]), kind)
         }
-        (token, _) if kind == SourceProduct::RNacos => ImportSource::from_backup_endpoint(url, token.to_owned()),
+        (token, _) if kind == SourceProduct::RNacos => {
+            ImportSource::from_backup_endpoint(url, token.to_owned())
+        }
         (token, _) => ImportSource::from_server(url, Credentials::Token(token.to_owned()), kind),
     };
     source.map_err(|error| Error::Invalid(error.to_string()))

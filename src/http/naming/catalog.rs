@@ -172,7 +172,11 @@ impl<'a> ServiceRowJson<'a> {
             cluster_count: listed.counts.clusters,
             ip_count: listed.counts.instances,
             healthy_instance_count: listed.counts.healthy,
-            trigger_flag: if listed.is_protect_threshold_reached() { "true" } else { "false" },
+            trigger_flag: if listed.is_protect_threshold_reached() {
+                "true"
+            } else {
+                "false"
+            },
         }
     }
 }

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::admission::check_no_forwarding_loop;
 use super::metadata;
-use super::params::{flag_with_aliases, parse_number, instance_port};
+use super::params::{flag_with_aliases, instance_port, parse_number};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};

@@ -76,7 +76,10 @@ mod tests {
                 pair("z", "")
             ])
         );
-        assert_eq!(parse_to_pairs("a=b,c=d e"), Some(vec![pair("a", "b"), pair("c", "d e")]));
+        assert_eq!(
+            parse_to_pairs("a=b,c=d e"),
+            Some(vec![pair("a", "b"), pair("c", "d e")])
+        );
         for text in ["a=b,", "a=b,,", "a=b=", "a=b==,"] {
             assert_eq!(parse_to_pairs(text), Some(vec![pair("a", "b")]), "{text}");
         }

@@ -57,7 +57,8 @@ fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
 /// POST `/service`: creates a service for the given kind of instances.
 fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
-    let mut set = service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
+    let mut set =
+        service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
     set.ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(

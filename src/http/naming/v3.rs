@@ -12,7 +12,7 @@ use super::json::{
 };
 use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pagination::{PageJson, parse_page_v3, to_page_json, page_range};
+use crate::http::pagination::{PageJson, page_range, parse_page_v3, to_page_json};
 use crate::http::reply::with_result_code;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -80,7 +80,11 @@ fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
     let asks_for_ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
     let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
-    let is_ephemeral = call.services.naming.registry.has_ephemeral_instance(&service, &endpoint);
+    let is_ephemeral = call
+        .services
+        .naming
+        .registry
+        .has_ephemeral_instance(&service, &endpoint);
     if asks_for_ephemeral || is_ephemeral {
         return Err(Error::Invalid(
             "Console only supports deregistering persistent instances".to_owned(),
@@ -262,7 +266,11 @@ impl<'a> From<&'a ListedService> for ServiceViewJson<'a> {
             cluster_count: listed.counts.clusters,
             ip_count: listed.counts.instances,
             healthy_instance_count: listed.counts.healthy,
-            trigger_flag: if listed.is_protect_threshold_reached() { "true" } else { "false" },
+            trigger_flag: if listed.is_protect_threshold_reached() {
+                "true"
+            } else {
+                "false"
+            },
         }
     }
 }
@@ -307,16 +315,17 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
         .registry
         .find_instances(service, None, UNBOUNDED_WINDOW);
     let found = found.map(|(_, found)| found).unwrap_or_default();
-    let ServiceDescription { settings, clusters, .. } =
-        services
-            .naming
-            .registry
-            .describe(service)
-            .unwrap_or_else(|| ServiceDescription {
-                service: service.clone(),
-                settings: Default::default(),
-                clusters: Default::default(),
-            });
+    let ServiceDescription {
+        settings, clusters, ..
+    } = services
+        .naming
+        .registry
+        .describe(service)
+        .unwrap_or_else(|| ServiceDescription {
+            service: service.clone(),
+            settings: Default::default(),
+            clusters: Default::default(),
+        });
     let site = services.migration.follow.remote_address();
     let mut shown = Map::new();
     for (name, settings) in &clusters {

@@ -26,7 +26,11 @@ pub(super) async fn wait_for_admission(
     let exemption = classify_exempt_request(call).filter(|exemption| admission.try_exempt(slot, *exemption));
     let client = admission_client(call.request);
     let who = match &call.identity {
-        Identity::Anonymous => access.token_identity(guard::request_token(call), client.address).await,
+        Identity::Anonymous => {
+            access
+                .token_identity(guard::request_token(call), client.address)
+                .await
+        }
         who => who.clone(),
     };
     // Administrators must be able to log in, or they could lock themselves out. Failed logins have a separate limit.

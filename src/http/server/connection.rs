@@ -317,7 +317,8 @@ async fn admit_and_handle(
     {
         return error_reply(route.dialect, &error);
     }
-    let audited = guard::is_audited(route).then(|| (call.identity.clone(), guard::trusted_client_ip(&request)));
+    let audited =
+        guard::is_audited(route).then(|| (call.identity.clone(), guard::trusted_client_ip(&request)));
     let permissions = guard::is_checked_by_handler(&call).then(|| call.permissions());
     let called = catch_unwind(AssertUnwindSafe(|| call_handler(call)));
     // The request is dropped before waiting: a long poll may last half a minute, and its body may have 32 MiB.
@@ -387,7 +388,10 @@ fn count_client_request(services: &Services, route: &'static Route, request: &Re
         operation: (route.method.as_str(), route.path),
         is_write: admission::is_write(route),
     };
-    services.clients.request_stats.record_request(&counted, clock::now())
+    services
+        .clients
+        .request_stats
+        .record_request(&counted, clock::now())
 }
 
 fn parse_params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
@@ -395,7 +399,10 @@ fn parse_params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
     if route.rejects_ambiguous_params()
         && let Some(name) = params.first_ambiguous_param()
     {
-        let text = format!("Param '{}' is illegal, it must be a single text.", truncate_input(name));
+        let text = format!(
+            "Param '{}' is illegal, it must be a single text.",
+            truncate_input(name)
+        );
         return Err(Error::Invalid(text));
     }
     Ok(params)

@@ -118,10 +118,7 @@ mod tests {
             client("10.0.0.2")
         );
         assert_eq!(of("10.0.0.1", &[]), ProxyInfo::Nat);
-        assert_eq!(
-            of("10.0.0.1", &[("x-forwarded-for", "unknown")]),
-            ProxyInfo::Nat
-        );
+        assert_eq!(of("10.0.0.1", &[("x-forwarded-for", "unknown")]), ProxyInfo::Nat);
         assert_eq!(
             ProxyInfo::from_headers(&HeaderMap::new(), IpAddr::from([10, 0, 0, 1]), &[]),
             ProxyInfo::Unchecked

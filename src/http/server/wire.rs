@@ -429,8 +429,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for HttpSocketAdapter<S> {
             wire.closing = true;
             wire.timer.as_mut().reset(clock::now() + LINGER_TIMEOUT);
         }
-        let sending =
-            wire.state.unread.load(Relaxed) || wire.state.phase.load(Relaxed) == PHASE_READING_HEAD;
+        let sending = wire.state.unread.load(Relaxed) || wire.state.phase.load(Relaxed) == PHASE_READING_HEAD;
         let mut room = [0; 16 << 10];
         while sending && wire.lingered < LINGER_BYTES_MAX && wire.timer.as_mut().poll(cx).is_pending() {
             let mut read = ReadBuf::new(&mut room);

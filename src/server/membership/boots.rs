@@ -84,7 +84,11 @@ mod tests {
         }
         let dir = tempfile::tempdir().expect("a folder");
         assert!(load(dir.path()).expect("read").list().is_empty());
-        std::fs::write(boots_file_path(dir.path()), format!("{}torn", format_line(&start))).expect("a file");
+        std::fs::write(
+            boots_file_path(dir.path()),
+            format!("{}torn", format_line(&start)),
+        )
+        .expect("a file");
         assert_eq!(load(dir.path()).expect("read").list(), [start]);
     }
 }

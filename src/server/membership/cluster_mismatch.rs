@@ -26,7 +26,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Checks for a cluster ID mismatch until the task is dropped. A mismatch is logged once, and shown by
 /// `rnacos cluster status` as long as it exists.
-pub(crate) async fn watch_for_mismatch(handle: Handle, token: ClusterToken, settings: Cluster, peers: Arc<PeerHandler>) {
+pub(crate) async fn watch_for_mismatch(
+    handle: Handle,
+    token: ClusterToken,
+    settings: Cluster,
+    peers: Arc<PeerHandler>,
+) {
     let named = configured_nodes(&settings);
     if named.is_empty() {
         return;

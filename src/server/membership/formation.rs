@@ -54,9 +54,15 @@ pub(crate) enum FormationPlan {
         is_resumed: bool,
     },
     /// Join a cluster.
-    Join { incarnation: Incarnation, is_resumed: bool },
+    Join {
+        incarnation: Incarnation,
+        is_resumed: bool,
+    },
     /// Query the other nodes to decide whether to bootstrap or to join.
-    Discover { incarnation: Incarnation, is_resumed: bool },
+    Discover {
+        incarnation: Incarnation,
+        is_resumed: bool,
+    },
 }
 
 /// Decides what to do, based on the directory and the settings. Changes nothing.

@@ -92,7 +92,11 @@ impl PeerConnections {
             Some(self.transport.clone()),
             self.network.clone(),
         );
-        Arc::new(server.with_links(links).with_known_boots(self.known_boots.clone()))
+        Arc::new(
+            server
+                .with_links(links)
+                .with_known_boots(self.known_boots.clone()),
+        )
     }
 
     /// Whether other nodes must know the cluster token.

@@ -64,7 +64,11 @@ struct RemovalObservation {
 }
 
 /// Checks until this node is found to be removed. Reports this once through `removal`.
-pub(crate) async fn watch_for_removal(handle: Handle, transport: Transport, removal: watch::Sender<Option<Removal>>) {
+pub(crate) async fn watch_for_removal(
+    handle: Handle,
+    transport: Transport,
+    removal: watch::Sender<Option<Removal>>,
+) {
     let mut sighting = None;
     let mut was_alone = false;
     let mut pause = STARTUP_CHECK_INTERVAL;

@@ -98,7 +98,9 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> R
     // intact tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
-        return intact.map_or(RepairStep::Wait, |member| RepairStep::TransferLeadership(NodeId(member.id)));
+        return intact.map_or(RepairStep::Wait, |member| {
+            RepairStep::TransferLeadership(NodeId(member.id))
+        });
     }
     let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
     let has_room = members
@@ -153,7 +155,10 @@ mod tests {
 
     #[test]
     fn repair_requires_other_majority_and_intact_leader() {
-        assert_eq!(next_step_for("Idi", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(
+            next_step_for("Idi", 2),
+            RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)
+        );
         for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
             assert_eq!(next_step_for(letters, 2), RepairStep::Wait, "{letters}");
         }
@@ -165,7 +170,10 @@ mod tests {
 
     #[test]
     fn members_repair_one_at_a_time() {
-        assert_eq!(next_step_for("Iddii", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(
+            next_step_for("Iddii", 2),
+            RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)
+        );
         assert_eq!(next_step_for("Iddii", 3), RepairStep::Wait);
         assert_eq!(
             next_step_for("Isdii", 3),

@@ -51,9 +51,18 @@ pub(crate) async fn bootstrap_or_join(
                 );
                 grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
             }
-            formation::bootstrap_cluster(&mut directory, &settings.cluster, incarnation, cluster_id, is_resumed)?;
+            formation::bootstrap_cluster(
+                &mut directory,
+                &settings.cluster,
+                incarnation,
+                cluster_id,
+                is_resumed,
+            )?;
         }
-        FormationPlan::Join { incarnation, is_resumed } => {
+        FormationPlan::Join {
+            incarnation,
+            is_resumed,
+        } => {
             let joining = formation::JoiningNode {
                 incarnation,
                 is_resumed,
@@ -62,10 +71,14 @@ pub(crate) async fn bootstrap_or_join(
             };
             formation::join(&mut directory, &settings.cluster, token, joining, startup).await?;
         }
-        FormationPlan::Discover { incarnation, is_resumed } => {
+        FormationPlan::Discover {
+            incarnation,
+            is_resumed,
+        } => {
             let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
             let gathered =
-                bootstrap::decide_bootstrap(&settings.cluster, token, &anteroom.peers, !is_resumed, startup).await;
+                bootstrap::decide_bootstrap(&settings.cluster, token, &anteroom.peers, !is_resumed, startup)
+                    .await;
             grpc = anteroom.close().await?;
             let cluster = &settings.cluster;
             match gathered? {

@@ -363,7 +363,9 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
         || Arc::clone(&services.proposals),
     );
     stopping.spawn_until_shutdown(clock_watch::run(handle.clone(), clock()));
-    stopping.spawn_until_shutdown(RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
+    stopping.spawn_until_shutdown(
+        RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run(),
+    );
     stopping.spawn_until_shutdown(reenable::reenable_due_instances(
         handle.clone(),
         Arc::clone(reader),

@@ -9,7 +9,7 @@ use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
-use engine::probe::{AddressGuard, AllowedChecks, Prober, ProbeRunner, ProbeRunnerParts};
+use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParts, Prober};
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 

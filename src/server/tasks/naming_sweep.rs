@@ -82,7 +82,12 @@ pub(crate) async fn sweep(
         let found = reading
             .run_blocking(move || find_sweep_candidates(&state, &registry, keep_services))
             .await;
-        let Some(SweepCandidates { empty, populated, orphaned_overrides }) = found else {
+        let Some(SweepCandidates {
+            empty,
+            populated,
+            orphaned_overrides,
+        }) = found
+        else {
             continue;
         };
         let now_ms = discovery.now_ms();
@@ -142,10 +147,19 @@ fn find_sweep_candidates(
             }
         });
     }
-    Ok(SweepCandidates { empty, populated, orphaned_overrides })
+    Ok(SweepCandidates {
+        empty,
+        populated,
+        orphaned_overrides,
+    })
 }
 
-async fn propose_sweep(handle: &Handle, empty: ServicesWithLogIndex, gone: RemovedInstanceOverrides, failures: &FailureLog) {
+async fn propose_sweep(
+    handle: &Handle,
+    empty: ServicesWithLogIndex,
+    gone: RemovedInstanceOverrides,
+    failures: &FailureLog,
+) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
         let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);

@@ -70,7 +70,9 @@ impl RetentionTask {
                 && !is_setting_applied
                 && let Some(now_ms) = self.clock.trusted_now_ms()
             {
-                is_setting_applied = failures.record_result(self.apply_audit_retention(now_ms).await).is_some();
+                is_setting_applied = failures
+                    .record_result(self.apply_audit_retention(now_ms).await)
+                    .is_some();
             }
             // Followers count the intervals too. Otherwise each new leader would trim immediately.
             if last.elapsed() < self.interval {

@@ -70,7 +70,9 @@ impl PresentedCredential {
                 .is_some_and(|now| (now.created, now.tokens_since) == (then.created, then.tokens_since)),
             (VerifiedPrincipal::User(_), _) => false,
             (VerifiedPrincipal::ApiToken(hash), _) => directory.token_by_hash(hash).is_some(),
-            (VerifiedPrincipal::OidcClient(_), Identity::OidcClient(program)) if program.is_locked(directory) => {
+            (VerifiedPrincipal::OidcClient(_), Identity::OidcClient(program))
+                if program.is_locked(directory) =>
+            {
                 false
             }
             (VerifiedPrincipal::OidcClient(ends_s), _) => {
@@ -158,13 +160,15 @@ impl Access {
             }
             Err(denied) => return Err(denied),
         };
-        let is_new = self.verified_principal(&who, credentials).is_some_and(|principal| {
-            shown.add(PresentedCredential {
-                identity: who.clone(),
-                token: credentials.token.map(Box::from),
-                principal,
-            })
-        });
+        let is_new = self
+            .verified_principal(&who, credentials)
+            .is_some_and(|principal| {
+                shown.add(PresentedCredential {
+                    identity: who.clone(),
+                    token: credentials.token.map(Box::from),
+                    principal,
+                })
+            });
         Ok((who, is_new))
     }
 

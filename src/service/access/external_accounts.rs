@@ -78,7 +78,9 @@ impl ExternalAuthenticator {
     }
 
     fn unlinked_accounts(&self) -> MutexGuard<'_, VecDeque<UnlinkedAccount>> {
-        self.unlinked_accounts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unlinked_accounts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn record_unlinked_account(&self, login: &ExternalLogin) {

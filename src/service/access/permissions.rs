@@ -22,7 +22,11 @@ impl Access {
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
-                self.check_permission_with_directory(|| Arc::clone(&admitted.directory), &caller.identity, needs)?;
+                self.check_permission_with_directory(
+                    || Arc::clone(&admitted.directory),
+                    &caller.identity,
+                    needs,
+                )?;
             }
         } else if caller.request_info.is_some() {
             self.record_would_reject(caller, self.check_permission(&caller.identity, needs).err());
@@ -131,7 +135,9 @@ impl CallerPermissions {
     /// Records that the request, or a part of it, was rejected.
     pub fn record_rejected(&self, denied: AccessDenied) {
         if let Some(request) = unauthorized_request(&self.caller) {
-            self.access.unauthorized_requests.record_rejected(&request, denied);
+            self.access
+                .unauthorized_requests
+                .record_rejected(&request, denied);
         }
     }
 }

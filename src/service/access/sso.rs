@@ -64,7 +64,10 @@ impl Access {
 
     /// The callback URL of this server, to which the provider redirects the browser. `None` without a provider.
     pub fn sso_callback_url(&self) -> Option<&str> {
-        self.external_auth.oidc.as_ref().map(OidcAuthenticator::redirect_url)
+        self.external_auth
+            .oidc
+            .as_ref()
+            .map(OidcAuthenticator::redirect_url)
     }
 
     /// Starts an SSO login, after which the browser returns to the given console page.

@@ -112,7 +112,11 @@ impl Access {
             created: claims.created,
             issued: claims.issued.min(latest),
         };
-        let kept = self.tokens.cached_keys.read().unwrap_or_else(PoisonError::into_inner);
+        let kept = self
+            .tokens
+            .cached_keys
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
         let are_current = kept.as_ref().is_some_and(|kept| Arc::ptr_eq(&kept.keys, keys));
         if !are_current {
             return Ok(checked);
@@ -206,20 +210,34 @@ impl Access {
     }
 
     fn lock_logouts(&self) -> MutexGuard<'_, RevokedSessions> {
-        self.tokens.revoked_sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tokens
+            .revoked_sessions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The token keys; `None` while there is no secret. When the secrets in the state change, new keys are derived and
     /// the token cache is cleared.
     pub(super) fn keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.directory();
-        let kept = self.tokens.cached_keys.read().unwrap_or_else(PoisonError::into_inner);
+        let kept = self
+            .tokens
+            .cached_keys
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
         if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
             return Some(Arc::clone(&kept.keys));
         }
         drop(kept);
-        let keys = Arc::new(derive_token_keys(self.settings.token_keys.as_deref(), &directory)?);
-        let mut kept = self.tokens.cached_keys.write().unwrap_or_else(PoisonError::into_inner);
+        let keys = Arc::new(derive_token_keys(
+            self.settings.token_keys.as_deref(),
+            &directory,
+        )?);
+        let mut kept = self
+            .tokens
+            .cached_keys
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
         *kept = Some(CachedTokenKeys {
             secret: directory.secret().cloned(),
             secrets: Arc::clone(directory.secrets()),

@@ -352,6 +352,9 @@ mod tests {
         let list = observed.list(RETENTION_MS + 1);
         assert_eq!(list.len(), 1, "a new row takes the place of old ones");
         assert!(list.iter().all(|seen| seen.client.len() <= TEXT_BYTES_MAX));
-        assert_eq!(observed.would_reject.load(Ordering::Relaxed), ROWS_MAX as u64 + 11);
+        assert_eq!(
+            observed.would_reject.load(Ordering::Relaxed),
+            ROWS_MAX as u64 + 11
+        );
     }
 }

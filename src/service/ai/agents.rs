@@ -9,7 +9,7 @@ use crate::service::base::caller::Caller;
 use crate::service::naming::ServiceName;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::ai::agent::{self, InvalidAgentCard, AgentSummary};
+use domain::ai::agent::{self, AgentSummary, InvalidAgentCard};
 use domain::ai::{Object, name_from_service_name, string_field};
 use domain::config::batch::StepPrecondition;
 use domain::config::{Entry, Pattern, Query};

@@ -11,7 +11,7 @@ use super::index::{IndexedMcpServer, McpIndex};
 use super::store::{AiStore, ai_rejection_error, referenced_service_key};
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::ai::mcp::{self, ServiceRef, McpServerSummary};
+use domain::ai::mcp::{self, McpServerSummary, ServiceRef};
 use domain::ai::{Object, string_field};
 use domain::config::Pattern;
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
@@ -104,7 +104,12 @@ impl McpServers {
     }
 
     /// Whether the server with this summary is visible to [`McpClientKind::Registry`].
-    pub fn is_listed_in_mcp_registry(&self, namespace: &NamespaceId, summary: &Object, caller: &Caller) -> bool {
+    pub fn is_listed_in_mcp_registry(
+        &self,
+        namespace: &NamespaceId,
+        summary: &Object,
+        caller: &Caller,
+    ) -> bool {
         let (name, is_public) = (
             string_field(summary, "name"),
             string_field(summary, "scope") == Some("PUBLIC"),

@@ -5,7 +5,9 @@ use serde_json::value::RawValue;
 
 use super::index::IndexedMcpServer;
 use super::mcp::{McpServers, server_not_found, version_not_found};
-use super::store::{AiConfigDocument, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict};
+use super::store::{
+    AiConfigDocument, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict,
+};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
@@ -189,10 +191,7 @@ impl McpServers {
             [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
         let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
         for ((group, data_id), content) in mcp::version_config_keys(id, version).into_iter().zip(contents) {
-            let (key, expected) = (
-                ConfigKey::new(namespace, group, &data_id),
-                StepPrecondition::Any,
-            );
+            let (key, expected) = (ConfigKey::new(namespace, group, &data_id), StepPrecondition::Any);
             let Some(content) = content else {
                 // Remove the config in case an earlier release of the same version created it.
                 self.store.add_removal_step(&mut release, key, expected, caller);
@@ -380,7 +379,11 @@ impl McpServers {
     }
 }
 
-fn summary_document(key: ConfigKey, summary: &McpServerSummary, expected: StepPrecondition) -> AiConfigDocument<'_> {
+fn summary_document(
+    key: ConfigKey,
+    summary: &McpServerSummary,
+    expected: StepPrecondition,
+) -> AiConfigDocument<'_> {
     AiConfigDocument {
         key,
         content: summary.to_config_content(),

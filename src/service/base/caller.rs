@@ -151,7 +151,9 @@ impl Identity {
                 let token = directory.token_by_user_name(name);
                 (None, token.map(|token| &*token.role))
             }
-            Identity::Server | Identity::LocalCli | Identity::RegistrySync => (None, Some(ADMINISTRATOR_ROLE)),
+            Identity::Server | Identity::LocalCli | Identity::RegistrySync => {
+                (None, Some(ADMINISTRATOR_ROLE))
+            }
             Identity::Anonymous | Identity::OidcClient(_) => (None, None),
         };
         let of_program: &[Arc<str>] = match self {

@@ -60,8 +60,9 @@ mod tests {
         let subscriber = tracing_subscriber::fmt().with_writer(writer).finish();
         let log = FailureLog::new("reading");
         let attempts = [Ok(1), Err("broken"), Err("broken"), Ok(2), Ok(3), Err("full")];
-        let values =
-            tracing::subscriber::with_default(subscriber, || attempts.map(|attempt| log.record_result(attempt)));
+        let values = tracing::subscriber::with_default(subscriber, || {
+            attempts.map(|attempt| log.record_result(attempt))
+        });
         assert_eq!(values, [Some(1), None, None, Some(2), Some(3), None]);
         let logged = std::fs::read_to_string(file.path()).expect("text");
         let lines: Vec<_> = logged.lines().collect();

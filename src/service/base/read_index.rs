@@ -258,7 +258,8 @@ mod tests {
                 timeout_at(ends, done).await.map_err(|_late| ReadError::NoLeader)
             }
         };
-        let first = freshness.wait_for_read_index(freshness.read_point(), clock::now() + 3 * short_timeout(), slow);
+        let first =
+            freshness.wait_for_read_index(freshness.read_point(), clock::now() + 3 * short_timeout(), slow);
         assert_eq!(first.await, Ok(()));
         let all = (0..1_000).map(|number| {
             let (freshness, slow) = (&freshness, &slow);

@@ -108,7 +108,14 @@ impl ExpensiveReadLimiter {
         {
             let (limiter, amount) = (Arc::clone(self), ReadUsage { slots: 1, bytes });
             state.replace_usage(address, ReadUsage::default(), amount);
-            granted.push((grant, ExpensiveReadPermit { limiter, address, amount }));
+            granted.push((
+                grant,
+                ExpensiveReadPermit {
+                    limiter,
+                    address,
+                    amount,
+                },
+            ));
         }
         // IMPORTANT: unlock first. A permit whose waiter is gone is dropped, and dropping it takes the same
         // lock.

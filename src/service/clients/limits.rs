@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::admission::Admission;
 use crate::service::base::caller::Caller;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::documents::{self, ATTEMPTS_MAX, Documents};
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::dependencies::SharedDependencies;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;

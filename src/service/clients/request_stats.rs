@@ -457,7 +457,10 @@ impl Clients {
             tokio::time::sleep(MINUTE).await;
             let now = clock::now();
             logged.retain(|_, at| now.saturating_duration_since(*at) < LOG_INTERVAL);
-            for client in self.request_stats.clients_above_rate(LOG_THRESHOLD_PER_SECOND, now) {
+            for client in self
+                .request_stats
+                .clients_above_rate(LOG_THRESHOLD_PER_SECOND, now)
+            {
                 let BusyClient {
                     address,
                     client: sdk,

@@ -23,7 +23,7 @@ use raft::{Checksum, Index, Member, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use self::clocks::{ClockSkewTracker, ClockOffset};
+use self::clocks::{ClockOffset, ClockSkewTracker};
 use self::comparison::{Comparison, MemberDigests, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
@@ -130,7 +130,9 @@ impl Cluster {
                     .filter_map(|(node, response)| Some((*node, response.reading?))),
             );
             let settings = self.role_mapping_warnings(&responses);
-            let digests = responses.into_iter().map(|(node, response)| (node, response.digests));
+            let digests = responses
+                .into_iter()
+                .map(|(node, response)| (node, response.digests));
             let mut digests: BTreeMap<NodeId, MemberDigests> = digests.collect();
             stood = digests
                 .values()
@@ -204,7 +206,11 @@ impl Cluster {
     /// the roles stored by a login on this node.
     fn role_mapping_warnings(&self, responses: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
         let here = self.node.external_auth_fingerprint();
-        let differ = |response: &MemberResponse| response.external_auth_fingerprint.is_some_and(|there| there != here);
+        let differ = |response: &MemberResponse| {
+            response
+                .external_auth_fingerprint
+                .is_some_and(|there| there != here)
+        };
         let others = responses.iter().filter(|(_, response)| differ(response));
         let sentence = |(id, _): (&NodeId, &MemberResponse)| {
             format!(
@@ -272,12 +278,16 @@ impl Cluster {
 
 /// The up-to-date peer with the highest applied index. A peer that runs an older version counts as up to date if it is
 /// the leader.
-fn most_up_to_date_peer(responses: &BTreeMap<NodeId, MemberResponse>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
+fn most_up_to_date_peer(
+    responses: &BTreeMap<NodeId, MemberResponse>,
+    leader: Option<NodeId>,
+) -> Option<(NodeId, Index)> {
     let current = responses.iter().filter(|(id, response)| match &response.state {
         Some(state) => state == ReplicaState::Current.as_str(),
         None => leader == Some(**id),
     });
-    let applied = current.filter_map(|(id, response)| Some((*id, *response.digests.points.keys().next_back()?)));
+    let applied =
+        current.filter_map(|(id, response)| Some((*id, *response.digests.points.keys().next_back()?)));
     applied.max_by_key(|(_, index)| *index)
 }
 

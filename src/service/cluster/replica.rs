@@ -3,7 +3,7 @@
 use raft::{DiskSpaceLevel, Index, NodeId};
 
 use super::Cluster;
-use crate::service::base::readiness::staleness::{StalenessDetector, Observation};
+use crate::service::base::readiness::staleness::{Observation, StalenessDetector};
 use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::cluster::ReplicaState;

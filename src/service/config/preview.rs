@@ -150,7 +150,8 @@ impl ConfigListenerReports {
             expression: expression.into(),
             priority: LABEL_PRIORITY,
         };
-        rule.check().map_err(crate::service::release::gray_rejection_error)?;
+        rule.check()
+            .map_err(crate::service::release::gray_rejection_error)?;
         let (listening, addresses) = self.push.listeners_matching_gray_rule(key, &rule);
         Ok(GrayRuleMatches {
             listening,

@@ -340,7 +340,11 @@ impl Configs {
         }
     }
 
-    async fn import_one_config(&self, (about, content): ConfigWithContent, target: &ImportTarget) -> ItemOutcome {
+    async fn import_one_config(
+        &self,
+        (about, content): ConfigWithContent,
+        target: &ImportTarget,
+    ) -> ItemOutcome {
         let old = self.state.get(&target_key(&about, target));
         if target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
@@ -374,9 +378,7 @@ impl Configs {
         if routing.proposal.is_some() {
             return ItemOutcome::Proposed(
                 publication,
-                old.map_or(StepPrecondition::Absent, |old| {
-                    StepPrecondition::Content(old.md5)
-                }),
+                old.map_or(StepPrecondition::Absent, |old| StepPrecondition::Content(old.md5)),
             );
         }
         match self.publish(publication, &target.caller).await {

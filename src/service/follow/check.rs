@@ -89,7 +89,9 @@ impl SyncWorker {
 
     fn report_differences(&self, differences: &DifferenceTracker<CheckTarget>) {
         let lasting = differences.persistent_differences().take(NAMES_MAX);
-        let lines: Vec<String> = lasting.map(|(about, reason)| format!("{about}: {reason}")).collect();
+        let lines: Vec<String> = lasting
+            .map(|(about, reason)| format!("{about}: {reason}"))
+            .collect();
         let mut report = self.report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
             tracing::warn!("clients of the remote registry receive different data: {new}");
@@ -240,7 +242,8 @@ impl SyncWorker {
         let is_on_both_sides = |at: &_| here.clients.contains_key(at) && here.copies.contains_key(at);
         let found = describe_difference(&theirs, &ours, is_on_both_sides);
         let cause = self.lock_sync_state().failure_of_service(service);
-        Ok(found.map(|reason| cause.map_or_else(|| reason.clone(), |cause| format!("{reason}, because {cause}"))))
+        Ok(found
+            .map(|reason| cause.map_or_else(|| reason.clone(), |cause| format!("{reason}, because {cause}"))))
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {

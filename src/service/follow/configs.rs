@@ -222,7 +222,8 @@ impl SyncWorker {
                 ),
                 SyncStep::RemoveFrom(Side::Remote) => gone_here.push((key, RemovalEffect::LeavesOthers)),
                 SyncStep::RemoveFrom(Side::Local) => gone_there.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_) if memory.is_in_retry_backoff(&key, pair) => {}
+                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)
+                    if memory.is_in_retry_backoff(&key, pair) => {}
                 step @ (SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)) => work.push((key, step, pair)),
             }
         }

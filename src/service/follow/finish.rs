@@ -155,7 +155,10 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
     Ok(users.into_iter().collect())
 }
 
-async fn list_remote_subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<RemainingClient>> {
+async fn list_remote_subscribers(
+    mut client: Client,
+    services: &[ServiceKey],
+) -> Result<Vec<RemainingClient>> {
     let mut users = Vec::new();
     for service in services {
         let id = service.namespace_id();

@@ -40,7 +40,10 @@ impl SyncWorker {
                         let (name, rule) = (gray.name.clone(), gray.rule.clone());
                         let (variant, caller) =
                             (VersionSelector::Gray { name, rule }, Caller::registry_sync());
-                        self.services.configs.remove(key.clone(), variant, &caller).await?;
+                        self.services
+                            .configs
+                            .remove(key.clone(), variant, &caller)
+                            .await?;
                         continue;
                     }
                     None => {

@@ -204,7 +204,8 @@ impl SyncWorker {
                     state.record_write_sent(now_ms, &write.endpoint);
                 }
                 if let Err(error) = isolate_failure(result)? {
-                    staying.extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
+                    staying
+                        .extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
                 }
             }

@@ -247,7 +247,10 @@ impl SyncWorker {
                     add(Side::Local, write_action_name(here.is_some()))
                 }
                 SyncStep::RemoveFrom(side) => add(side, "delete"),
-                SyncStep::Nothing | SyncStep::MarkInSync(_) | SyncStep::DeleteRecord | SyncStep::LocalOnly => {}
+                SyncStep::Nothing
+                | SyncStep::MarkInSync(_)
+                | SyncStep::DeleteRecord
+                | SyncStep::LocalOnly => {}
             }
         }
     }

@@ -65,8 +65,12 @@ impl SyncWorker {
         failures: &mut Vec<String>,
     ) -> Result<()> {
         let id = namespace.as_public_str();
-        let mut ours: std::collections::BTreeMap<_, _> =
-            self.services.resources.list(kind, namespace).into_iter().collect();
+        let mut ours: std::collections::BTreeMap<_, _> = self
+            .services
+            .resources
+            .list(kind, namespace)
+            .into_iter()
+            .collect();
         let mut only_here = Vec::new();
         let Some(names) = client.resource_names(kind, id).await? else {
             let reason = "the remote registry does not support prompts and skills";

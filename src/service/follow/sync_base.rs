@@ -27,11 +27,7 @@ impl RegistrySync {
             };
             let is_base = registry != RegistryId::CURRENT_SYNC_TASK && !matches!(key, SyncKey::Copy(..));
             if let Some(md5s) = note.base_md5s().filter(|_| is_base) {
-                base.push(SyncBaseEntry {
-                    key,
-                    md5s,
-                    registry,
-                });
+                base.push(SyncBaseEntry { key, md5s, registry });
             }
         });
         read.map_err(table_read_error)?;

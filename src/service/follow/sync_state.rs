@@ -181,9 +181,11 @@ impl SyncState {
     /// The failures, for operators.
     pub(super) fn failures(&self, max: usize) -> Vec<String> {
         let configs = self.config_failures.iter();
-        let configs = configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.reason));
+        let configs =
+            configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.reason));
         let services = self.service_failures.iter();
-        let services = services.map(|(service, reason)| format!("service {}: {reason}", service_path(service)));
+        let services =
+            services.map(|(service, reason)| format!("service {}: {reason}", service_path(service)));
         let all = configs
             .chain(services)
             .chain(self.other_failures.values().flatten().cloned());

@@ -85,7 +85,10 @@ impl Configs {
             options
                 .write_unless_dry_run(Outcome::Changed, self.remove(key, beta, &options.caller))
                 .await?;
-            (Outcome::Changed, "the beta release is stopped to match the source registry")
+            (
+                Outcome::Changed,
+                "the beta release is stopped to match the source registry",
+            )
         } else {
             (
                 Outcome::Kept,

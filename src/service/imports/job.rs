@@ -17,8 +17,8 @@ use tokio::time::sleep;
 
 use super::source::ImportSource;
 use super::{ImportOptions, Importer, ItemImportResult};
-use crate::service::base::node::ThisNode;
 use crate::service::base::dependencies::SharedDependencies;
+use crate::service::base::node::ThisNode;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -182,7 +182,10 @@ impl ImportJobs {
             cancelled: self.stopping.child(),
             progress: Mutex::new(JobProgress {
                 state: State::Running,
-                batcher: ImportBatcher::new(wanted.clone(), Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX)),
+                batcher: ImportBatcher::new(
+                    wanted.clone(),
+                    Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX),
+                ),
                 differing: 0,
                 ended_ms: 0,
             }),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::service::base::caller::Caller;
-use crate::service::base::documents::{self, Documents};
 use crate::service::base::dependencies::SharedDependencies;
+use crate::service::base::documents::{self, Documents};
 use domain::access::VisibilityFilter;
 use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;

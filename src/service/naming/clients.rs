@@ -128,7 +128,9 @@ impl Subscribers {
     pub fn subscribed_services(&self, id: &str) -> Result<Vec<(ServiceKey, NamingClientInfo)>> {
         if let Some(watcher) = self.find_watcher(id) {
             let services = self.naming_push.subscribed_services(id).into_iter();
-            return Ok(services.map(|service| (service, watcher.client.clone())).collect());
+            return Ok(services
+                .map(|service| (service, watcher.client.clone()))
+                .collect());
         }
         let elsewhere = self.remote_client(id).unwrap_or_default();
         if elsewhere.is_cut {

@@ -82,10 +82,7 @@ impl ProxiedClients {
     /// Removes the kept instances of all connected nodes. Returns their number.
     pub async fn drop_retained_instances_cluster_wide(&self) -> usize {
         let here = self.drop_retained_instances_locally();
-        let others = self
-            .peers
-            .query_connected::<usize>(&PeerQuery::DropKept {})
-            .await;
+        let others = self.peers.query_connected::<usize>(&PeerQuery::DropKept {}).await;
         here + others.into_iter().sum::<usize>()
     }
 

@@ -574,7 +574,9 @@ mod tests {
             ("pushVersion", "java:2.0.0"),
         ];
         for (entry, value) in entries {
-            values.cluster_wide.insert(storage_name(entry, value), value.into());
+            values
+                .cluster_wide
+                .insert(storage_name(entry, value), value.into());
         }
         values.local.insert("clientBeatInterval".into(), "9000".into());
         values.cluster_wide.insert("ofANewerVersion".into(), "1".into());

@@ -229,7 +229,10 @@ fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
         .find_map(|(name, sdk)| Some((*sdk, agent.strip_prefix(name)?)));
     let Some((sdk, rest)) = found else { return false };
     let version = rest.trim_start_matches([':', '/', ' ', 'v', 'V']);
-    match (version_parts(version), version_parts(switches.min_push_version(sdk))) {
+    match (
+        version_parts(version),
+        version_parts(switches.min_push_version(sdk)),
+    ) {
         (Some(version), Some(least)) => version >= least,
         _ => false,
     }

@@ -150,7 +150,11 @@ impl Proposals {
             })
             .await?
         {
-            tracing::warn!(proposal = id, error = reason, "failed to publish scheduled proposal");
+            tracing::warn!(
+                proposal = id,
+                error = reason,
+                "failed to publish scheduled proposal"
+            );
         }
         Ok(())
     }

@@ -135,7 +135,11 @@ struct PendingBatch {
 impl Delivery {
     /// Returns the delivery state to use: `before`, or a new state if the webhook was changed or resumed.
     /// `None` if the webhook is disabled or this node is not the leader.
-    fn reuse_or_create(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
+    fn reuse_or_create(
+        webhooks: &Webhooks,
+        number: u32,
+        before: Option<Delivery>,
+    ) -> Result<Option<Delivery>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
         }
@@ -182,12 +186,12 @@ impl Delivery {
             return self.store_position_if_due(webhooks).await;
         }
         let is_quiet = self.read_changes(webhooks).await?;
-        let is_late =
-            now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_MAX;
+        let is_late = now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_MAX;
         let has_troubles = !self.batch.alerts.waiting.is_empty();
         if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
-        } else if (is_quiet || is_late || has_troubles) && webhooks.rate_limiter.try_acquire(&self.hook, now) {
+        } else if (is_quiet || is_late || has_troubles) && webhooks.rate_limiter.try_acquire(&self.hook, now)
+        {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
                 // Store immediately, so that a new leader rarely repeats a message.
@@ -199,9 +203,16 @@ impl Delivery {
 
     /// Queues the alerts that were raised or resolved since the leader's last check.
     fn queue_alerts(&mut self, webhooks: &Webhooks, registry: &Discovery) {
-        let PendingBatch { alerts, last_alert_check, .. } = &mut self.batch;
-        let is_new =
-            |found: &Arc<AlertCheckResult>| last_alert_check.as_ref().is_none_or(|last_alert_check| !Arc::ptr_eq(last_alert_check, found));
+        let PendingBatch {
+            alerts,
+            last_alert_check,
+            ..
+        } = &mut self.batch;
+        let is_new = |found: &Arc<AlertCheckResult>| {
+            last_alert_check
+                .as_ref()
+                .is_none_or(|last_alert_check| !Arc::ptr_eq(last_alert_check, found))
+        };
         let Some(found) = webhooks.alerts.load_full().filter(is_new) else {
             return;
         };

@@ -250,7 +250,13 @@ mod tests {
                 .operation
                 .proxy(),
         };
-        let has_proxy = |url| build_http_client(url, &egress).expect("a client").route().proxy.is_some();
+        let has_proxy = |url| {
+            build_http_client(url, &egress)
+                .expect("a client")
+                .route()
+                .proxy
+                .is_some()
+        };
         assert!(has_proxy("http://chat.example/hook"));
         assert!(!has_proxy("http://build.corp.example/hook"));
     }

@@ -126,7 +126,10 @@ mod tests {
 
     #[test]
     fn merge_is_triggered_by_run_count_and_size() {
-        assert_eq!(levels(31, 250, 500).plan_merge(None, false, TABLE_WRITE_TIME), None);
+        assert_eq!(
+            levels(31, 250, 500).plan_merge(None, false, TABLE_WRITE_TIME),
+            None
+        );
         assert_eq!(
             levels(32, 1, 500).plan_merge(None, false, TABLE_WRITE_TIME),
             Some(MergePlan::All)

@@ -13,7 +13,7 @@ use crate::error::{OpenError, ReadError, StorageError};
 use crate::finding::RecoveryFinding;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal::{self, DatabaseKind, JournalRepairs};
-use crate::log::{LogScan, LogReader, Wal, WalChange, entry_position};
+use crate::log::{LogReader, LogScan, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
 use crate::snapshot::SnapshotFile;
@@ -207,12 +207,19 @@ impl OpenContext {
 
     /// If a table of the log is corrupt but all entries after the applied position are intact, drops the
     /// earlier entries. They are already applied, so nothing is lost.
-    pub(super) fn skip_corrupt_prefix(&mut self, log: &mut RecoveredLog, tables: &Tables) -> Result<(), OpenError> {
+    pub(super) fn skip_corrupt_prefix(
+        &mut self,
+        log: &mut RecoveredLog,
+        tables: &Tables,
+    ) -> Result<(), OpenError> {
         let applied = tables.applied_position();
         let Some(membership) = membership::membership_at_index(&self.memberships, applied.id.index) else {
             return Ok(());
         };
-        if log.damage.is_none() || log.chain.break_reason.is_none() || applied.id.index <= log.chain.last.id.index {
+        if log.damage.is_none()
+            || log.chain.break_reason.is_none()
+            || applied.id.index <= log.chain.last.id.index
+        {
             return Ok(());
         }
         let chain = self.read_chain(&log.wal, applied, log.damage.as_deref())?;

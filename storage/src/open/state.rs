@@ -109,7 +109,8 @@ impl OpenContext {
             self.mark_suspect(text)?;
             log.plan_reset(LogBase::default(), self.newest_membership());
         }
-        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())? {
+        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())?
+        {
             self.findings.push(RecoveryFinding::StateMoved { reason, moved });
         }
         let tables = Tables::open(&self.data_dir.tables_context(self.disk_budget.clone()))?;
@@ -139,14 +140,20 @@ impl OpenContext {
         match self.snapshots.latest_file() {
             Some(file) if file.log_position().id.index >= point.id.index && file.is_intact()? => {
                 let installed = tables.install(&file)?;
-                self.findings.push(RecoveryFinding::StateInstalled(installed.id.index));
+                self.findings
+                    .push(RecoveryFinding::StateInstalled(installed.id.index));
                 Ok(tables)
             }
             _ => self.discard_state(log, tables, "the snapshot that was being installed is missing"),
         }
     }
 
-    fn discard_state(&mut self, log: &mut RecoveredLog, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
+    fn discard_state(
+        &mut self,
+        log: &mut RecoveredLog,
+        tables: Tables,
+        reason: &str,
+    ) -> Result<Tables, OpenError> {
         drop(tables);
         self.replace_state(log, reason.to_owned())
     }
@@ -165,7 +172,8 @@ impl OpenContext {
                     "log entry {} differs from the entry that was applied",
                     applied.id.index
                 ))?;
-                let tables = self.discard_state(log, tables, "the applied state has diverged from the log")?;
+                let tables =
+                    self.discard_state(log, tables, "the applied state has diverged from the log")?;
                 if tables.applied_position().id.index < log.base.base.id.index {
                     return self.catch_up_state(log, tables);
                 }
@@ -189,7 +197,8 @@ impl OpenContext {
     fn catch_up_state(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         if let Some(file) = self.snapshot_matching_log(log)? {
             let installed = tables.install(&file)?;
-            self.findings.push(RecoveryFinding::StateInstalled(installed.id.index));
+            self.findings
+                .push(RecoveryFinding::StateInstalled(installed.id.index));
             if installed.id.index > log.last().id.index {
                 // This snapshot is complete and was sent by a leader, so everything in it is committed. The entries
                 // before it are not needed any more.

@@ -11,7 +11,7 @@ use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::DatabaseKind;
-use crate::mark::{LogCheckpoint, CheckpointFile, CheckpointSlots};
+use crate::mark::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::{StateLayout, membership};
 
@@ -57,11 +57,13 @@ pub fn unquarantine(
     let CheckpointSlots::Read { mark, sequence, .. } = directory.slots else {
         return Err(OpenError::MarkLost { folder: paths.root });
     };
-    CheckpointFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(LogCheckpoint {
-        suspicion: Some(Boot(mark.boot.0 + 1)),
-        is_old_copy: false,
-        ..mark
-    })?;
+    CheckpointFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(
+        LogCheckpoint {
+            suspicion: Some(Boot(mark.boot.0 + 1)),
+            is_old_copy: false,
+            ..mark
+        },
+    )?;
     // Snapshots belong to the current log.
     let mut present = dir::list(&paths.snapshots())?;
     present.extend(chosen.iter().map(|(_, place)| place.clone()));
@@ -105,7 +107,10 @@ fn reject_if_corrupt(source: &Path, database: DatabaseKind, is_named: bool) -> R
     let (damage, hint) = match survey.damage.is_empty() {
         false => (survey.damage, "the database cannot be opened"),
         true if is_named => return Ok(()),
-        true => (survey.verify()?, "specify the quarantined directory by name to restore it anyway"),
+        true => (
+            survey.verify()?,
+            "specify the quarantined directory by name to restore it anyway",
+        ),
     };
     match damage.is_empty() {
         true => Ok(()),

@@ -78,7 +78,9 @@ impl<R: Read> SnapshotStream<R> {
         this.point = decode_log_base(&mut fields);
         let length = fields.u32() as usize;
         if length > MEMBERSHIP_BYTES_MAX {
-            return Err(StreamError::Damaged("the membership in the snapshot header exceeds the size limit"));
+            return Err(StreamError::Damaged(
+                "the membership in the snapshot header exceeds the size limit",
+            ));
         }
         let membership = this.read(length)?;
         header.extend_from_slice(&membership);
@@ -136,10 +138,14 @@ impl<R: Read> SnapshotStream<R> {
         let mut fields = FieldReader(&trailer);
         let rows = fields.u64();
         if fields.bytes(8) != Some(TRAILER_MAGIC) || fields.u32() != trailer_crc(self.chain, rows) {
-            return Err(StreamError::Damaged("invalid magic number or checksum in the snapshot trailer"));
+            return Err(StreamError::Damaged(
+                "invalid magic number or checksum in the snapshot trailer",
+            ));
         }
         if rows != self.rows || self.remaining_bytes != 0 {
-            return Err(StreamError::Damaged("the snapshot has missing rows or trailing bytes"));
+            return Err(StreamError::Damaged(
+                "the snapshot has missing rows or trailing bytes",
+            ));
         }
         self.finished = true;
         Ok(())

@@ -150,7 +150,11 @@ impl CoalescedWrites {
             "entry {} does not continue the checksum chain",
             entry.id.index
         );
-        assert!(entry.is_intact(), "checksum mismatch in log entry {}", entry.id.index);
+        assert!(
+            entry.is_intact(),
+            "checksum mismatch in log entry {}",
+            entry.id.index
+        );
         if entry.kind == EntryKind::Configuration {
             let Ok(configuration) = raft::Configuration::decode(&entry.payload) else {
                 panic!("entry {} contains an invalid membership", entry.id.index)

@@ -49,7 +49,9 @@ impl Writer<'_> {
     ) -> Result<(), StorageError> {
         loop {
             match membership::store(&self.state.members_path, memberships, &self.state.faults) {
-                Err(error) if error.is_disk_full() && self.state.disk_budget.is_failure_due_to_disk_full(0) => {
+                Err(error)
+                    if error.is_disk_full() && self.state.disk_budget.is_failure_due_to_disk_full(0) =>
+                {
                     self.wait_for_disk_space(0)?
                 }
                 stored => return stored,

@@ -220,7 +220,10 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
         zip.finish().expect("a zip file");
         let done = try_run(dir, &["import", "zip", "some.zip"]);
         let printed = String::from_utf8_lossy(&done.stdout);
-        assert!(done.status.code() == Some(1) && printed.contains(reason), "{done:?}");
+        assert!(
+            done.status.code() == Some(1) && printed.contains(reason),
+            "{done:?}"
+        );
     }
     assert_eq!(run(dir, &["config", "get", "here", "-g", "g"]), "a");
     node.stop();

@@ -20,9 +20,16 @@ impl ImportedCluster {
             .for_each(|name| put_config(&source, name, "old"));
         source.run_ok("service register db 10.0.0.1:80");
         source.run_ok("service register cache 10.0.0.1:80");
-        let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", source.url());
+        let remote = format!(
+            "{} --remote-user nacos --remote-password {PASSWORD}",
+            source.url()
+        );
         target.run_ok(&format!("import nacos {remote} --without-users"));
-        ImportedCluster { target, source, remote }
+        ImportedCluster {
+            target,
+            source,
+            remote,
+        }
     }
 
     /// Applies one change of each kind.
@@ -70,7 +77,11 @@ fn registry_state(server: &TestServer) -> String {
 #[test]
 fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     let sides = ImportedCluster::start();
-    let ImportedCluster { target, source, remote } = &sides;
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &sides;
     sides.diverge();
     let (before, planned) = (
         registry_state(source),
@@ -89,7 +100,11 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     source
         .run("config get rnacos.follow")
         .assert_exit(1, "rnacos.follow not found");
-    assert!(target.run_ok(&format!("follow nacos {remote}")).contains(to_there));
+    assert!(
+        target
+            .run_ok(&format!("follow nacos {remote}"))
+            .contains(to_there)
+    );
     for side in [target, source] {
         wait_until_blocking("both sides have all changes", || {
             registry_state(side) == "here there - - there old [0, 0]"
@@ -118,7 +133,11 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
 #[test]
 fn export_and_import_keep_target_only_changes() {
     let sides = ImportedCluster::start();
-    let ImportedCluster { target, source, remote } = &sides;
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &sides;
     sides.diverge();
     let exported = target.run_ok(&format!(
         "export nacos {remote} --policy overwrite --prune --without-users"
@@ -139,7 +158,11 @@ fn export_and_import_keep_target_only_changes() {
 
 #[test]
 fn export_reports_item_created_on_both_sides_as_conflict() {
-    let ImportedCluster { target, source, remote } = &ImportedCluster::start();
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &ImportedCluster::start();
     put_config(target, "new", "here");
     put_config(source, "new", "there");
     let exported = target.run_ok(&format!(

@@ -28,7 +28,12 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
         responses.insert("administrator".into(), administrator.clone());
     }
     responses.extend(levels::collect_responses(node, &token, stored));
-    for RecordedRequest { name, target, extractor } in recorded_requests() {
+    for RecordedRequest {
+        name,
+        target,
+        extractor,
+    } in recorded_requests()
+    {
         let response = node.send_request_with_token(&token, "GET", &target);
         responses.insert(name, to_recorded_format(&response, extractor, "content-md5"));
     }
@@ -81,7 +86,11 @@ fn recorded_requests() -> Vec<RecordedRequest> {
     let mut questions = Vec::new();
     let mut ask = |name: String, target: String, extractor: BodyExtractor| {
         let target = format!("/nacos{target}");
-        questions.push(RecordedRequest { name, target, extractor });
+        questions.push(RecordedRequest {
+            name,
+            target,
+            extractor,
+        });
     };
     for namespace in ["", "team-a", "team-b"] {
         for number in 0..60 {

@@ -85,7 +85,9 @@ impl CheckedApi {
 
     /// Calls an operation, which must fail with this status.
     pub(super) async fn call_expecting_error(&self, id: &str, params: &str, status: u16) {
-        let response = self.send(find_operation(id), &parse_params(params), &Value::Null).await;
+        let response = self
+            .send(find_operation(id), &parse_params(params), &Value::Null)
+            .await;
         assert_eq!(response.status, status, "{id}: {response:?}");
         self.check_response(find_operation(id), &response);
     }

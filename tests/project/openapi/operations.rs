@@ -25,7 +25,8 @@ pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas
     if has_form {
         let has_upload = listed.iter().any(|it| it.presence == Presence::Upload);
         let media = if has_upload { MULTIPART } else { FORM };
-        operation["requestBody"] = json!({"required": true, "content": {media: render_form(&listed, schemas)}});
+        operation["requestBody"] =
+            json!({"required": true, "content": {media: render_form(&listed, schemas)}});
     } else {
         let in_query = |it: &&Parameter| {
             json!({

@@ -397,7 +397,8 @@ async fn check_access_routes(api: &mut CheckedApi) {
     api.call("listObservedRequests", "").await;
     api.call("setAuthRequirement", "required=true&force=true").await;
     api.call("getAuthRequirement", "").await;
-    api.call_expecting_error("login", "username=nacos&password=wrong", 403).await;
+    api.call_expecting_error("login", "username=nacos&password=wrong", 403)
+        .await;
 }
 
 /// Uses a cluster with DNS and authentication disabled, whose responses have different fields.

@@ -700,7 +700,11 @@ fn cluster_route_cases() -> Vec<RouteCases> {
         ));
     }
     for path in ["/v2/core/cluster/node/list", "/v3/admin/core/cluster/node/list"] {
-        rows.push(route_cases("PUT", path, vec![case("", 400, "stored in the Raft log")]));
+        rows.push(route_cases(
+            "PUT",
+            path,
+            vec![case("", 400, "stored in the Raft log")],
+        ));
     }
     for path in ["/v1/core/ops/log", "/v1/cs/ops/log"] {
         rows.push(route_cases(

@@ -224,7 +224,9 @@ fn diff_json(
 /// True if the difference follows from another one that is already reported: the length of an array, or a missing
 /// parent.
 fn is_already_reported(path: &str, wanted: &FlatJson, got: &FlatJson) -> bool {
-    let in_array = wanted.get(parent_path(path)).is_some_and(|(kind, _)| *kind == "array");
+    let in_array = wanted
+        .get(parent_path(path))
+        .is_some_and(|(kind, _)| *kind == "array");
     let below_missing = wanted.keys().any(|other| {
         other != "."
             && !got.contains_key(other)

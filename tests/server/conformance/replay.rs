@@ -186,7 +186,10 @@ impl ReplayPass {
             let (body, kind) = self.multipart_form(&case["fields"], &file);
             (body, Some(kind))
         } else if case["form"].is_object() {
-            (self.encode_form(&case["form"]).into_bytes(), Some(form.to_owned()))
+            (
+                self.encode_form(&case["form"]).into_bytes(),
+                Some(form.to_owned()),
+            )
         } else if let Some(json) = case.get("json").filter(|json| !json.is_null()) {
             let json = self.expand_placeholders(&json.to_string());
             (json.into_bytes(), Some("application/json".to_owned()))

@@ -106,7 +106,11 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
     ] {
         let response = send_request(at, verb, &target).await;
         let is_refused = response.status != 200 && response.body.contains(owner);
-        assert!(is_refused, "{verb} {target}: {} {}", response.status, response.body);
+        assert!(
+            is_refused,
+            "{verb} {target}: {} {}",
+            response.status, response.body
+        );
     }
     let mut client = Client::connect_to_address(grpc).await;
     let publish = ConfigPublishRequest {

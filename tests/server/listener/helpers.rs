@@ -119,7 +119,11 @@ impl Client {
     pub(crate) async fn publish(&self, namespace: &str, data_id: &str, content: &str) {
         let form = format!("tenant={namespace}&group=g&dataId={data_id}&content={content}");
         let response = self.send("POST", CONFIGS_PATH, &form).await;
-        assert_eq!((response.status, response.body.as_str()), (200, "true"), "{data_id}");
+        assert_eq!(
+            (response.status, response.body.as_str()),
+            (200, "true"),
+            "{data_id}"
+        );
     }
 
     pub(crate) async fn remove(&self, data_id: &str) {

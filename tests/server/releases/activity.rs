@@ -75,7 +75,10 @@ async fn users_see_changes_of_readable_items() {
         activity_lines(&site, &dana, "action=mcp.&pageSize=1").await,
         of_dana[3..]
     );
-    assert_eq!(activity_lines(&site, &site.admin, "emergency=true").await, of_nina[2..]);
+    assert_eq!(
+        activity_lines(&site, &site.admin, "emergency=true").await,
+        of_nina[2..]
+    );
     assert_eq!(
         activity_lines(&site, &site.admin, "part=ABOUT").await,
         ["prod proposal.open about b"]

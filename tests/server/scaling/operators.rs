@@ -216,7 +216,9 @@ async fn any_node_reports_client_caches() {
                 "metrics": {"app-1": {"listenConfigSize": "2"}},
             });
             let response = serde_json::to_vec(&response).expect("JSON");
-            stream.send_with_type("ClientConfigMetricResponse", &response).await;
+            stream
+                .send_with_type("ClientConfigMetricResponse", &response)
+                .await;
             asked.push(question["metricsKeys"].clone());
         }
         (asked, stream)

@@ -23,7 +23,10 @@ async fn get_server_list(node: &RunningNode) -> (u16, String) {
 }
 
 async fn wait_for_server_list(node: &RunningNode, expected: &str) {
-    wait_until(expected, async || get_server_list(node).await == (200, expected.to_owned())).await;
+    wait_until(expected, async || {
+        get_server_list(node).await == (200, expected.to_owned())
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -44,7 +47,10 @@ async fn members_are_listed_until_removed() {
     // Node 2 learns the address of the stopped node 3 from node 1, which learns node 2's new address.
     cluster.take_node(3).stop().await;
     let second = cluster.take_node(2).stop_keeping_data().await;
-    assert_eq!(get_server_list(cluster.node(1)).await, (200, "a:1\nb:2\nc:3\n".to_owned()));
+    assert_eq!(
+        get_server_list(cluster.node(1)).await,
+        (200, "a:1\nb:2\nc:3\n".to_owned())
+    );
     cluster.add(start(second, Some("d:4")).await);
     for id in 1..=2 {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\nc:3\n").await;
@@ -58,6 +64,10 @@ async fn members_are_listed_until_removed() {
     cluster.take_node(2).stop().await;
     let first = cluster.take_node(1).stop_keeping_data().await;
     cluster.add(start(first, Some("a:1")).await);
-    assert_eq!(get_server_list(cluster.node(1)).await.0, 503, "it knows only itself");
+    assert_eq!(
+        get_server_list(cluster.node(1)).await.0,
+        503,
+        "it knows only itself"
+    );
     cluster.stop().await;
 }

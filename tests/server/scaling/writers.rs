@@ -190,7 +190,9 @@ pub(crate) async fn request(
         .await
         .map_err(|_| TransportFailure::AfterSending)?;
     let text = String::from_utf8(bytes).map_err(|_| TransportFailure::AfterSending)?;
-    let (head, body) = text.split_once("\r\n\r\n").ok_or(TransportFailure::AfterSending)?;
+    let (head, body) = text
+        .split_once("\r\n\r\n")
+        .ok_or(TransportFailure::AfterSending)?;
     let status = head
         .split(' ')
         .nth(1)

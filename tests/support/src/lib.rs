@@ -14,11 +14,11 @@
 pub mod accounts;
 pub mod certificates;
 pub mod cluster;
-pub mod mock_ldap;
 pub mod grpc_client;
 pub mod grpc_node;
+pub mod mock_ldap;
+pub mod mock_oidc;
 pub mod ports;
 pub mod process;
-pub mod mock_oidc;
 pub mod test_server;
 pub mod wait;

@@ -224,12 +224,19 @@ fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
             .values(name)
             .flat_map(|value| encode_tlv(0x04, value.as_bytes()))
             .collect();
-        encode_tlv(0x30, &[encode_tlv(0x04, name.as_bytes()), encode_tlv(0x31, &values)].concat())
+        encode_tlv(
+            0x30,
+            &[encode_tlv(0x04, name.as_bytes()), encode_tlv(0x31, &values)].concat(),
+        )
     });
     let attributes: Vec<u8> = attributes.flatten().collect();
     encode_tlv(
         0x64,
-        &[encode_tlv(0x04, entry.dn.as_bytes()), encode_tlv(0x30, &attributes)].concat(),
+        &[
+            encode_tlv(0x04, entry.dn.as_bytes()),
+            encode_tlv(0x30, &attributes),
+        ]
+        .concat(),
     )
 }
 
@@ -283,7 +290,12 @@ fn has_member(group: &MockEntry, member: &str, all: &[MockEntry], steps: u8) -> 
 fn encode_result(kind: u8, code: u8) -> Vec<u8> {
     encode_tlv(
         kind,
-        &[encode_tlv(0x0a, &[code]), encode_tlv(0x04, b""), encode_tlv(0x04, b"")].concat(),
+        &[
+            encode_tlv(0x0a, &[code]),
+            encode_tlv(0x04, b""),
+            encode_tlv(0x04, b""),
+        ]
+        .concat(),
     )
 }
 

@@ -44,11 +44,16 @@ impl ReleaseDocument {
         let (json, shown) = (read_text(file)?.text, file.display());
         let given: Object = serde_json::from_str(&json)
             .map_err(|error| Failure::Failed(format!("{shown} is not a valid JSON object: {error}")))?;
-        ReleaseDocument::from_json_object(kind, given, namespace).map_err(|InvalidDocument { location_hint, reason }| {
-            let location_hint = Value::from(location_hint).to_string();
-            let line = json.lines().position(|line| line.contains(&location_hint));
-            Failure::Failed(format!("{shown}, line {}: {reason}", line.unwrap_or(0) + 1))
-        })
+        ReleaseDocument::from_json_object(kind, given, namespace).map_err(
+            |InvalidDocument {
+                 location_hint,
+                 reason,
+             }| {
+                let location_hint = Value::from(location_hint).to_string();
+                let line = json.lines().position(|line| line.contains(&location_hint));
+                Failure::Failed(format!("{shown}, line {}: {reason}", line.unwrap_or(0) + 1))
+            },
+        )
     }
 
     fn from_json_object(

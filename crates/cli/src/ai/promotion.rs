@@ -63,7 +63,8 @@ impl Promotion {
                 Ok(names) => names.unwrap_or_default(),
                 // Permissions for configs and for the AI registry are granted separately.
                 Err(ClientError::NotAllowed(reason)) => {
-                    plan.skipped.push(format!("{}s in {from}: {reason}", kind.as_str()));
+                    plan.skipped
+                        .push(format!("{}s in {from}: {reason}", kind.as_str()));
                     continue;
                 }
                 Err(error) => return Err(error.into()),
@@ -154,10 +155,16 @@ impl Promotion {
 
     /// Returns one line for each version to publish and for each skipped entry.
     pub(crate) fn describe(&self) -> String {
-        let steps = self.steps.iter().map(|PromotedVersion { copy, exists_in_target, .. }| {
-            let sign = if *exists_in_target { '~' } else { '+' };
-            format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
-        });
+        let steps = self.steps.iter().map(
+            |PromotedVersion {
+                 copy,
+                 exists_in_target,
+                 ..
+             }| {
+                let sign = if *exists_in_target { '~' } else { '+' };
+                format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
+            },
+        );
         let left = self
             .skipped
             .iter()
@@ -253,7 +260,8 @@ pub(crate) async fn adapt_content_to_target(
     if group == mcp::MCP_SUMMARY_GROUP
         && let Some(there) = context.client.config(to).await?
         && McpServerSummary::parse(there.content.as_bytes()).is_some_and(|there| is_off(&there))
-        && let Some(mut summary) = McpServerSummary::parse(content.as_bytes()).filter(|summary| !is_off(summary))
+        && let Some(mut summary) =
+            McpServerSummary::parse(content.as_bytes()).filter(|summary| !is_off(summary))
     {
         summary.0.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
         return Ok(summary.to_config_content());

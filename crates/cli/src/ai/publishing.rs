@@ -46,7 +46,8 @@ impl AiWriteRequest<'_> {
             return Ok((response, ReleaseResult::default()));
         }
         let result = response.get("result").cloned().unwrap_or_default();
-        let released = serde_json::from_value(response).map_err(|error| Failure::Failed(error.to_string()))?;
+        let released =
+            serde_json::from_value(response).map_err(|error| Failure::Failed(error.to_string()))?;
         Ok((result, released))
     }
 }

@@ -428,7 +428,10 @@ impl ExcludePatterns {
 
     /// Warns about each `--exclude` pattern that matches none of the given configs, and so protects nothing
     /// from deletion.
-    pub(crate) fn warn_of_unmatched_patterns<'a>(&self, names: impl Iterator<Item = &'a (String, String)> + Clone) {
+    pub(crate) fn warn_of_unmatched_patterns<'a>(
+        &self,
+        names: impl Iterator<Item = &'a (String, String)> + Clone,
+    ) {
         for pattern in &self.exclude {
             if !names
                 .clone()

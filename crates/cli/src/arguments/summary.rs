@@ -50,11 +50,17 @@ fn command_summary(command: &Command) -> String {
 
 /// Renders the one-screen help for `rnacos -h`.
 pub(super) fn short_help(program: &Command) -> String {
-    let mut lines = vec![command_summary(program), String::new(), HEADER.trim_end().to_owned()];
+    let mut lines = vec![
+        command_summary(program),
+        String::new(),
+        HEADER.trim_end().to_owned(),
+    ];
     for (title, names) in GROUPS {
         lines.push(format!("\n{title}:"));
         let commands = names.iter().filter_map(|name| program.find_subcommand(name));
-        lines.extend(commands.map(|command| format!("  {:<13}{}", command.get_name(), command_summary(command))));
+        lines.extend(
+            commands.map(|command| format!("  {:<13}{}", command.get_name(), command_summary(command))),
+        );
     }
     lines.push(FOOTER.to_owned());
     lines.join("\n")
@@ -72,7 +78,8 @@ pub fn commands_markdown() -> String {
             .get_subcommands()
             .map(|below| (format!("{name} {}", below.get_name()), below));
         for (name, command) in own.into_iter().chain(below) {
-            writeln!(table, "| `rnacos {name}` | {} |", command_summary(command)).expect("writing to a String cannot fail");
+            writeln!(table, "| `rnacos {name}` | {} |", command_summary(command))
+                .expect("writing to a String cannot fail");
         }
     }
     table

@@ -23,7 +23,9 @@ pub(super) fn parse_time(text: &str) -> Result<i64, String> {
 fn parse_local_datetime(text: &str) -> Result<DateTime, String> {
     let mut parts = text.split(['-', 'T', ':']);
     let year = parts.next().and_then(|year| year.parse().ok());
-    let year = year.filter(|year| *year >= EPOCH.year()).ok_or_else(time_format_error)?;
+    let year = year
+        .filter(|year| *year >= EPOCH.year())
+        .ok_or_else(time_format_error)?;
     let numbers: Option<Vec<i8>> = parts.map(|part| part.parse().ok()).collect();
     let time = match numbers.as_deref() {
         Some(&[month, day, hour, minute]) => DateTime::new(year, month, day, hour, minute, 0, 0),

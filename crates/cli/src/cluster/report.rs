@@ -207,7 +207,11 @@ pub(super) type MemberReports = Vec<(Member, Result<StatusReport, StatusError>)>
 async fn query_all_members(operator: &ClusterAdminClient, base: &StatusReport) -> MemberReports {
     let mut asking = JoinSet::new();
     for member in base.status.configuration.members.values() {
-        let (operator, member, target) = (operator.clone(), member.clone(), member_rpc_target(base, member.id));
+        let (operator, member, target) = (
+            operator.clone(),
+            member.clone(),
+            member_rpc_target(base, member.id),
+        );
         let known = (member.id == base.identity.node_id).then(|| base.clone());
         asking.spawn(async move {
             let report = match known {

@@ -54,7 +54,10 @@ pub(super) enum LeaderResponse {
 impl ClusterAdminClient {
     pub(super) fn new(token: ClusterToken, seed_addresses: Vec<String>) -> ClusterAdminClient {
         let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
-        ClusterAdminClient { credentials, seed_addresses }
+        ClusterAdminClient {
+            credentials,
+            seed_addresses,
+        }
     }
 
     /// Sends an RPC to the node at `address`.
@@ -141,7 +144,10 @@ impl ClusterAdminClient {
                     CallRejectionReason::Core(_)
                     | CallRejectionReason::NotAllowed
                     | CallRejectionReason::UnknownCall => {
-                        return Ok(LeaderResponse::Rejected { rejection, maybe_done });
+                        return Ok(LeaderResponse::Rejected {
+                            rejection,
+                            maybe_done,
+                        });
                     }
                 },
                 Ok(_) => search.record_error(format!("unexpected response from {address}")),

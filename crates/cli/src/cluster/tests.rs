@@ -170,7 +170,10 @@ fn recovery_is_advised_only_if_no_missing_voter_is_reachable() {
     base.status.leader = None;
     let mut reports = successful_reports([base.clone()]);
     reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
-    reports.push((member(3), Err(status_error(StatusErrorKind::Unreachable, "refused"))));
+    reports.push((
+        member(3),
+        Err(status_error(StatusErrorKind::Unreachable, "refused")),
+    ));
     let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("the same value on all nodes"), "{text}");
     assert!(text.contains("node 3 is not responding"), "{text}");
@@ -281,7 +284,10 @@ fn notices_are_shown_without_affecting_health() {
 #[test]
 fn limit_usage_and_failure_headroom_are_shown() {
     use engine::capacity::LimitUsage;
-    let (mut leader, mut follower) = (status_report(1, RoleKind::Leader), status_report(2, RoleKind::Follower));
+    let (mut leader, mut follower) = (
+        status_report(1, RoleKind::Leader),
+        status_report(2, RoleKind::Follower),
+    );
     leader.limit_usage = vec![
         LimitUsage::new(LimitUsage::MEMORY, 1, 4),
         LimitUsage::new(LimitUsage::CONNECTIONS, 70, 100),
@@ -297,7 +303,10 @@ fn limit_usage_and_failure_headroom_are_shown() {
 
 #[test]
 fn dns_line_is_shown_for_members_with_dns_port() {
-    let (leader, mut follower) = (status_report(1, RoleKind::Leader), status_report(2, RoleKind::Follower));
+    let (leader, mut follower) = (
+        status_report(1, RoleKind::Leader),
+        status_report(2, RoleKind::Follower),
+    );
     follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
     let text =
         build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower])).to_string();

@@ -56,7 +56,10 @@ pub(super) async fn list(
             }
         }
     }
-    let rows: Vec<_> = found.iter().map(|config| comparison_row(config, namespaces)).collect();
+    let rows: Vec<_> = found
+        .iter()
+        .map(|config| comparison_row(config, namespaces))
+        .collect();
     let head = ["GROUP", "DATA ID", "STATE", "TEXTS"];
     Ok(Output::table(context.json, &found, head, &rows))
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{full_name, config_key};
+use super::{config_key, full_name};
 use crate::arguments::config::ConfigName;
 use crate::hints::missing_config_message;
 use crate::output::warn;

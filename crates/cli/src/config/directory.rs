@@ -12,7 +12,9 @@ use crate::arguments::config::{DirectoryOptions, ExcludePatterns};
 use crate::arguments::server::ConnectionArgs;
 use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_messages};
 use crate::config::text_file::{decode, read_config};
-use crate::config::tree::{CaseInsensitiveNames, ConfigFile, ConfigDirListing, is_valid_file_name, write_file};
+use crate::config::tree::{
+    CaseInsensitiveNames, ConfigDirListing, ConfigFile, is_valid_file_name, write_file,
+};
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Exit, Failure, Output};
@@ -349,7 +351,9 @@ async fn files_to_prune(
         .iter()
         .map(|file| (file.group.clone(), file.data_id.clone()))
         .collect();
-    options.excluded.warn_of_unmatched_patterns(names.iter().chain(there));
+    options
+        .excluded
+        .warn_of_unmatched_patterns(names.iter().chain(there));
     for file in files {
         let name = (file.group, file.data_id);
         if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {

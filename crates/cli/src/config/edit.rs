@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
 use crate::config::write::{ChangeOptions, ConfigOperation};
-use crate::config::{full_name, config_key, unified_diff};
+use crate::config::{config_key, full_name, unified_diff};
 use crate::{CommandResult, Context, Failure, profile, release};
 use client::{ClientError, Condition, Config, NewConfig, ReleaseResult};
 use domain::archive::infer_config_type_name;

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::arguments::config::ExcludePatterns;
 use crate::config::tree::is_valid_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{release_summary, local_dry_run_result, unsupported_release_mode_error};
+use crate::release::{local_dry_run_result, release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
@@ -190,7 +190,11 @@ impl PublishPlan {
             let invisible = desired.invisible_difference(current.md5);
             invisible.unwrap_or_default().to_owned()
         };
-        self.changed.push(ChangedConfig { desired, current, note });
+        self.changed.push(ChangedConfig {
+            desired,
+            current,
+            note,
+        });
         Ok(())
     }
 
@@ -395,7 +399,8 @@ async fn execute_plan(
     }
     let (route, is_partial) = (how.release_options, !plan.skipped.is_empty());
     let done = |context: &Context, released: &ReleaseResult| {
-        release_summary(context, format!("{shown}{counts}"), released, route).with_failure_exit_code(is_partial)
+        release_summary(context, format!("{shown}{counts}"), released, route)
+            .with_failure_exit_code(is_partial)
     };
     // Validate with a server-side dry run first, unless the actual publish would be rejected equally early.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {

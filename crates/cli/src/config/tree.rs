@@ -114,7 +114,11 @@ impl CaseInsensitiveNames {
             return Ok(None);
         }
         let mut spellings = CaseInsensitiveNames::default();
-        let groups = if dir.is_dir() { list_config_entries(dir)? } else { Vec::new() };
+        let groups = if dir.is_dir() {
+            list_config_entries(dir)?
+        } else {
+            Vec::new()
+        };
         for (path, group) in groups.into_iter().filter(|(path, _)| path.is_dir()) {
             let files = list_config_entries(&path)?.into_iter();
             let files = files.map(|(_, data_id)| format!("{group}/{data_id}"));

@@ -56,7 +56,10 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .changes
         .iter()
         .any(|change| ["keep", "final"].contains(&&*change.action));
-    Ok(release_summary(&context, describe_revert(&undone), &undone.released, &route).with_failure_exit_code(is_partial))
+    Ok(
+        release_summary(&context, describe_revert(&undone), &undone.released, &route)
+            .with_failure_exit_code(is_partial),
+    )
 }
 
 /// Returns one line for each change, followed by the counts.

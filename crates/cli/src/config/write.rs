@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::proposals::escape_lines;
 use super::text_file::read_config;
-use super::{delivery, full_name, get_existing_config, config_key, unified_diff};
+use super::{config_key, delivery, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, proposal_suffix, local_dry_run_result, unsupported_release_mode_error};
+use crate::release::{self, local_dry_run_result, proposal_suffix, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
@@ -32,7 +32,10 @@ pub(super) enum ConfigOperation {
 
 impl<'a> ChangeOptions<'a> {
     pub(super) fn new(message: &'a str, release_options: &'a ReleaseOptions) -> ChangeOptions<'a> {
-        ChangeOptions { message, release_options }
+        ChangeOptions {
+            message,
+            release_options,
+        }
     }
 
     /// Publishes a config. If no release mode is requested, uses the plain API that every server supports.
@@ -78,7 +81,11 @@ impl<'a> ChangeOptions<'a> {
         verb: ConfigOperation,
         released: &ReleaseResult,
     ) -> String {
-        let verb = match (self.release_options.is_dry_run, self.release_options.becomes_proposal(), verb) {
+        let verb = match (
+            self.release_options.is_dry_run,
+            self.release_options.becomes_proposal(),
+            verb,
+        ) {
             (true, true, _) => "would propose",
             (true, false, ConfigOperation::Publish) => "would publish",
             (true, false, ConfigOperation::Delete) => "would delete",
@@ -95,7 +102,10 @@ impl<'a> ChangeOptions<'a> {
 
     /// Asks for confirmation before changing a protected server.
     fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
-        match (self.release_options.is_dry_run, self.release_options.becomes_proposal()) {
+        match (
+            self.release_options.is_dry_run,
+            self.release_options.becomes_proposal(),
+        ) {
             (true, _) => Ok(()),
             (false, true) => {
                 let when = proposal_suffix(&ReleaseResult::default(), self.release_options);
@@ -120,7 +130,11 @@ struct NewContent<'a> {
 }
 
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
-    let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.release_mode());
+    let (name, file, route) = (
+        &command.name,
+        read_config(&command.file)?,
+        command.route.release_mode(),
+    );
     let how = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &route);
     let types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
     if let Some(unknown) = command
@@ -192,7 +206,11 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
     let history = context.client.history(config_key(name)).await?;
     // A change that created the config has no previous content; the preceding deletion has it.
     for change in history.iter().filter(|change| !change.is_variant).take(2) {
-        if let Some(version) = context.client.content_before_change(config_key(name), change).await? {
+        if let Some(version) = context
+            .client
+            .content_before_change(config_key(name), change)
+            .await?
+        {
             return Ok(version);
         }
     }

@@ -50,7 +50,10 @@ impl RegisteredInstances {
         let ours = md5_of_instance(it);
         let theirs = match differs {
             Some(false) => Some(ours),
-            _ => there.iter().find(|there| there.cluster == it.cluster).map(listed_instance_md5),
+            _ => there
+                .iter()
+                .find(|there| there.cluster == it.cluster)
+                .map(listed_instance_md5),
         };
         let drift = drift(ours, theirs);
         if let Some(kept) = drift.skip_result(overwrites) {
@@ -97,7 +100,10 @@ impl RegisteredInstances {
             .await?;
         for (it, _) in self.0.drain(..) {
             let reason = "the target accepted the instance but does not list it with the exported values";
-            report.add(instance_label(it), ItemImportResult::new(Outcome::Refused, reason));
+            report.add(
+                instance_label(it),
+                ItemImportResult::new(Outcome::Refused, reason),
+            );
         }
         Ok(())
     }

@@ -49,7 +49,9 @@ impl LocalItems {
     }
 
     fn contains(&self, item: &Item) -> bool {
-        canonical_item_names(item).iter().all(|name| self.names.contains(name))
+        canonical_item_names(item)
+            .iter()
+            .all(|name| self.names.contains(name))
     }
 }
 

@@ -119,7 +119,9 @@ impl Target {
             Item::Role(_) | Item::Permission(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos supports only three built-in roles")
             }
-            Item::Variant(_) if self.kind == SourceProduct::RNacos => Some("r-nacos does not support gray releases"),
+            Item::Variant(_) if self.kind == SourceProduct::RNacos => {
+                Some("r-nacos does not support gray releases")
+            }
             Item::Resource(_) if self.kind == SourceProduct::RNacos => {
                 Some(migration::r_nacos::PROMPTS_AND_SKILLS_UNSUPPORTED)
             }
@@ -213,7 +215,9 @@ impl Target {
         let differs =
             there.map(|there| there.name != it.name || (is_nacos && there.description != it.description));
         let what = match there {
-            Some(there) if there.name != it.name => format!("the namespace is named {} in the target", there.name),
+            Some(there) if there.name != it.name => {
+                format!("the namespace is named {} in the target", there.name)
+            }
             _ => "the namespace has a different description in the target".to_owned(),
         };
         let done = match decide_outcome(differs, overwrites && is_nacos, &what) {
@@ -286,7 +290,8 @@ impl Target {
     fn supported_attributes(&self, all: &Attributes) -> Attributes {
         match self.kind {
             SourceProduct::Nacos
-                if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.server_info.major_minor_version()) =>
+                if all.kind == "toml"
+                    && ((1, 0)..(2, 3)).contains(&self.server_info.major_minor_version()) =>
             {
                 Attributes {
                     kind: "text".to_owned(),
@@ -379,7 +384,11 @@ impl Target {
             .as_ref()
             .filter(|there| !there.is_default() || has_same_settings(there, it));
         let differs = set.map(|there| !has_same_settings(there, it));
-        let done = match decide_outcome(differs, overwrites, "the service has different settings in the target") {
+        let done = match decide_outcome(
+            differs,
+            overwrites,
+            "the service has different settings in the target",
+        ) {
             Ok(done) => done,
             Err(outcome) => {
                 // Nacos does not return the settings of clusters without instances, so they may differ.

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use super::READ_AHEAD_ITEMS;
 use super::backup_items::read_backup;
-use crate::arguments::import::{MigrationOptions, ConflictPolicyArg};
+use crate::arguments::import::{ConflictPolicyArg, MigrationOptions};
 use crate::backup::download;
 use crate::import::ignore_closed_channel;
 use crate::import::report::output;

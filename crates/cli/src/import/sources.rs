@@ -52,7 +52,9 @@ impl fmt::Display for ImportOrigin {
             ImportOrigin::Mysql(url, ..) => f.write_str(&without_credentials(
                 url.rsplit_once('@').map_or(url, |(_, place)| place),
             )),
-            ImportOrigin::File(path) | ImportOrigin::Directory(path) | ImportOrigin::Zip { file: path, .. } => {
+            ImportOrigin::File(path)
+            | ImportOrigin::Directory(path)
+            | ImportOrigin::Zip { file: path, .. } => {
                 write!(f, "{}", path.display())
             }
         }

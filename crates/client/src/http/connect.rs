@@ -39,7 +39,9 @@ pub(crate) async fn open_for_http2(
             return Ok(Either::Left(socket));
         };
         let secured = tls.for_http2().connect(&url.host, socket).await;
-        Ok(Either::Right(secured.map_err(|reason| unreachable_error(url, reason))?))
+        Ok(Either::Right(
+            secured.map_err(|reason| unreachable_error(url, reason))?,
+        ))
     };
     with_connect_timeout(route, Box::pin(opening)).await
 }

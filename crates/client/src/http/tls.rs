@@ -132,9 +132,8 @@ fn load_trust_verifier(files: &TlsFiles) -> Result<TrustVerifier> {
     match &files.ca_file {
         Some(file) => TrustVerifier::new(read_certificates(file)?)
             .ok_or_else(|| invalid_file_error(file, "the file contains no valid CA certificate")),
-        None => {
-            TrustVerifier::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoCaCertificate)
-        }
+        None => TrustVerifier::new(rustls_native_certs::load_native_certs().certs)
+            .ok_or(HttpError::NoCaCertificate),
     }
 }
 

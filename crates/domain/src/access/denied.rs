@@ -31,7 +31,9 @@ pub enum AccessDenied {
     #[error("the user is locked: contact an administrator")]
     Locked,
     /// The name of an external account belongs to another user.
-    #[error("another user has the same name as your external account: ask an administrator to link the two accounts")]
+    #[error(
+        "another user has the same name as your external account: ask an administrator to link the two accounts"
+    )]
     NameTaken,
     /// The LDAP directory or identity provider is unresponsive.
     #[error("the LDAP server or identity provider is not responding: try again later")]

@@ -51,7 +51,11 @@ impl User {
 
     /// Whether the user is not locked and its external account is not known to be deleted or disabled.
     pub fn is_active(&self) -> bool {
-        !self.locked && self.external.as_ref().is_none_or(|company| !company.is_deactivated)
+        !self.locked
+            && self
+                .external
+                .as_ref()
+                .is_none_or(|company| !company.is_deactivated)
     }
 }
 

@@ -83,7 +83,11 @@ impl TokenSecrets {
         index: u64,
     ) -> TokenSecrets {
         let is_other_cluster = *self.cluster != *change.cluster;
-        let configured: Vec<Arc<str>> = change.configured.iter().map(|secret| secret.as_ref().into()).collect();
+        let configured: Vec<Arc<str>> = change
+            .configured
+            .iter()
+            .map(|secret| secret.as_ref().into())
+            .collect();
         let ends_all = !is_other_cluster
             && !self.configured.is_empty()
             && !configured.is_empty()
@@ -153,7 +157,12 @@ mod tests {
     const GRACE_PERIOD_END_S: u64 = 500;
 
     /// The secrets after a change, where `created` is the current cluster secret.
-    fn secrets_after_change(before: &TokenSecrets, cluster: &str, created: &str, set: &[&str]) -> TokenSecrets {
+    fn secrets_after_change(
+        before: &TokenSecrets,
+        cluster: &str,
+        created: &str,
+        set: &[&str],
+    ) -> TokenSecrets {
         let change = SecretsChange {
             cluster: cluster.into(),
             generated: "new".into(),
@@ -201,7 +210,12 @@ mod tests {
         let mut secrets = TokenSecrets::default();
         for turn in 0..100 {
             let created = format!("made {turn}");
-            secrets = secrets_after_change(&secrets, "one", &created, if turn % 2 == 0 { &["a"] } else { &[] });
+            secrets = secrets_after_change(
+                &secrets,
+                "one",
+                &created,
+                if turn % 2 == 0 { &["a"] } else { &[] },
+            );
         }
         assert_eq!(secrets.former.len(), FORMER_SECRETS_MAX);
         assert_eq!(former_secrets(&secrets).last(), Some(&"made 99"));

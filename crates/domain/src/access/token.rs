@@ -125,7 +125,9 @@ impl TokenKeys {
 
     /// Creates a signed token with these claims.
     pub fn sign(&self, claims: &Claims) -> String {
-        jwt::encode(self.signing_key.algorithm(), claims, |text| self.signing_key.sign(text))
+        jwt::encode(self.signing_key.algorithm(), claims, |text| {
+            self.signing_key.sign(text)
+        })
     }
 
     /// Verifies a token and returns its claims.

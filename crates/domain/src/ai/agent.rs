@@ -550,6 +550,9 @@ mod tests {
             (Some("2.0.0"), &json!(true))
         );
         assert!(!summary.remove_version("2.0.0"));
-        assert_eq!(AgentSummary::parse(summary.to_config_content().as_bytes()), Some(summary));
+        assert_eq!(
+            AgentSummary::parse(summary.to_config_content().as_bytes()),
+            Some(summary)
+        );
     }
 }

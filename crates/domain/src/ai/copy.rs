@@ -65,7 +65,10 @@ pub struct ExportedAiVersion {
     #[serde(skip)]
     pub md5: Option<Md5>,
     /// The stored content; empty until it has been fetched.
-    #[serde(serialize_with = "serialize_content", deserialize_with = "deserialize_content")]
+    #[serde(
+        serialize_with = "serialize_content",
+        deserialize_with = "deserialize_content"
+    )]
     #[cfg_attr(feature = "openapi", schemars(with = "String", extend("contentEncoding" = "base64")))]
     pub content: Bytes,
 }

@@ -301,7 +301,12 @@ impl Skill {
             [dir] => take_directory(&mut files, dir),
             _ => return Err(InvalidSkill::MultipleSkills(format_paths(dirs))),
         };
-        let fields = front_matter::read(&files.get(SKILL_MD_FILE_NAME).ok_or(InvalidSkill::MissingSkillMd)?.content)?;
+        let fields = front_matter::read(
+            &files
+                .get(SKILL_MD_FILE_NAME)
+                .ok_or(InvalidSkill::MissingSkillMd)?
+                .content,
+        )?;
         let field = |name| fields.get(name).ok_or(InvalidSkill::Missing(name));
         let name = field("name")?;
         check_name(&name.text).map_err(|bad| InvalidSkill::NameAt(name.line, Box::new(bad)))?;

@@ -194,7 +194,8 @@ mod tests {
         assert_eq!(next("0.0.1"), "0.0.2");
         assert_eq!(next("1.2.3-beta"), "1.2.3");
         assert!(
-            Version::parse("1.2.3").expect("a version") < Version::parse("1.2.3").expect("a version").next_patch()
+            Version::parse("1.2.3").expect("a version")
+                < Version::parse("1.2.3").expect("a version").next_patch()
         );
     }
 }

@@ -306,10 +306,16 @@ impl Distro {
         };
         peer.last_received_ms = now_ms;
         match message {
-            Message::Hello { origin, known_revision, incomplete } if origin.node == from => {
+            Message::Hello {
+                origin,
+                known_revision,
+                incomplete,
+            } if origin.node == from => {
                 peer.origin = Some(origin);
                 peer.incomplete = incomplete;
-                let known = known_revision.filter(|(of, _)| *of == self.local_origin).map(|(_, known)| known);
+                let known = known_revision
+                    .filter(|(of, _)| *of == self.local_origin)
+                    .map(|(_, known)| known);
                 peer.confirmed = known.unwrap_or_default();
                 peer.sent = peer.confirmed;
                 peer.in_flight = 0;
@@ -319,7 +325,11 @@ impl Distro {
             Message::Changes(batch) if Some(batch.origin) == peer.origin => {
                 self.on_changes(now_ms, registry, from, batch);
             }
-            Message::Ack { origin, known, resume } if origin == self.local_origin => {
+            Message::Ack {
+                origin,
+                known,
+                resume,
+            } if origin == self.local_origin => {
                 peer.in_flight = peer.in_flight.saturating_sub(1);
                 peer.confirmed = peer.confirmed.max(known);
                 if resume {
@@ -476,7 +486,15 @@ impl Distro {
             Err(BatchRejected::Gap { floor }) => (floor, true),
             Err(BatchRejected::Own) => return,
         };
-        self.enqueue(now_ms, from, Message::Ack { origin, known, resume });
+        self.enqueue(
+            now_ms,
+            from,
+            Message::Ack {
+                origin,
+                known,
+                resume,
+            },
+        );
     }
 
     /// Lets the registry discard removals and tombstones that are persisted and acknowledged by every member.
@@ -485,7 +503,11 @@ impl Distro {
             return;
         }
         let mut confirmed = self.persisted_revision.unwrap_or(registry.newest_revision());
-        for member in self.members.iter().filter(|member| **member != self.local_origin.node) {
+        for member in self
+            .members
+            .iter()
+            .filter(|member| **member != self.local_origin.node)
+        {
             let peer = self.peers.get(member);
             confirmed = confirmed.min(peer.map(|peer| peer.confirmed).unwrap_or_default());
         }
@@ -559,10 +581,9 @@ impl Distro {
         self.last_contact_ms
             .retain(|origin, _| origins.contains(origin) || fetched(origin));
         for origin in origins {
-            let heard = self
-                .peers
-                .values()
-                .any(|peer| peer.origin == Some(origin) || peer.origin_reachability.get(&origin) == Some(&true));
+            let heard = self.peers.values().any(|peer| {
+                peer.origin == Some(origin) || peer.origin_reachability.get(&origin) == Some(&true)
+            });
             if heard {
                 self.absent.remove(&origin);
                 registry.on_node_recovered(now_ms, origin);
@@ -628,7 +649,8 @@ impl Distro {
                 self.loaded_from_peer = self.peers.values().filter(knows).any(has_sent_all);
                 // A peer that has started sending its data is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
-                    self.client_wait_deadline_ms = self.client_wait_deadline_ms.max(now_ms + LOAD_EXTENSION_MS);
+                    self.client_wait_deadline_ms =
+                        self.client_wait_deadline_ms.max(now_ms + LOAD_EXTENSION_MS);
                 }
             }
             return;
@@ -644,7 +666,10 @@ impl Distro {
             self.loaded_from_peer = self.peers.values().any(|peer| peer.incomplete.is_none());
             if self.client_wait_deadline_ms == 0 && !is_bug_enabled(Bug::NoCommonWait) {
                 let awaited = self.peers.values().filter_map(|peer| peer.incomplete);
-                let longest_ms = awaited.map(|lacks| lacks.remaining_wait_ms).max().unwrap_or_default();
+                let longest_ms = awaited
+                    .map(|lacks| lacks.remaining_wait_ms)
+                    .max()
+                    .unwrap_or_default();
                 let alone_until_ms = if all { 0 } else { since + CLIENT_REDO_WAIT_MS };
                 self.client_wait_deadline_ms = alone_until_ms.max(now_ms + longest_ms);
             }

@@ -47,7 +47,8 @@ impl PersistentSyncStates {
                 (Some(there), None) => pair.sync_remote_only(sides, &endpoint, there, plan),
                 (None, Some(here)) => pair.sync_local_only(sides, &endpoint, here, plan),
                 (None, None) if pair.record.is_some() => {
-                    plan.records.push((WriteTarget::Persistent, endpoint.clone(), None))
+                    plan.records
+                        .push((WriteTarget::Persistent, endpoint.clone(), None))
                 }
                 (None, None) if pair.merge_state.awaits_confirmation(sides.now_ms) => {}
                 (None, None) => drop(self.0.remove(&endpoint)),
@@ -159,7 +160,8 @@ impl PersistentInstanceSync {
             instance: sides.local.with_overrides(endpoint, &here.instance),
             healthy: here.healthy,
         };
-        let is_new = self.deregistered_ms.take().is_some() || !self.merge_state.unconfirmed_writes().is_empty();
+        let is_new =
+            self.deregistered_ms.take().is_some() || !self.merge_state.unconfirmed_writes().is_empty();
         match self.next_sync_step(sides, None, Some(&shown)) {
             SyncStep::LocalOnly => plan.skip_reason = Some(LOCAL_ONLY_REASON),
             SyncStep::RemoveFrom(_) if !is_new => {
@@ -170,7 +172,9 @@ impl PersistentInstanceSync {
                 if !is_new {
                     self.detect_conflict(sides, None, Some(&shown.instance));
                 }
-                self.merge_state.base.get_or_insert_with(|| Arc::clone(&here.instance));
+                self.merge_state
+                    .base
+                    .get_or_insert_with(|| Arc::clone(&here.instance));
                 if self
                     .merge_state
                     .plan_remote_write(sides.now_ms, &shown.instance, None)
@@ -200,14 +204,16 @@ impl PersistentInstanceSync {
         if self.merge_state.base.is_none() {
             self.detect_conflict(sides, Some(&there.instance), Some(&shown));
         }
-        self.merge_state.base = Some(match (self.merge_state.base.take(), self.record, rules.conflict_winner) {
-            _ if rules.is_read_only => Arc::clone(&shown),
-            (Some(base), ..) => base,
-            (None, Some(note), _) => merge_base_from_record(note, &shown, &there.instance),
-            // An override that an operator set locally since the import counts as a local change.
-            (None, None, Side::Remote) => Arc::clone(&here.instance),
-            (None, None, Side::Local) => Arc::clone(&there.instance),
-        });
+        self.merge_state.base = Some(
+            match (self.merge_state.base.take(), self.record, rules.conflict_winner) {
+                _ if rules.is_read_only => Arc::clone(&shown),
+                (Some(base), ..) => base,
+                (None, Some(note), _) => merge_base_from_record(note, &shown, &there.instance),
+                // An override that an operator set locally since the import counts as a local change.
+                (None, None, Side::Remote) => Arc::clone(&here.instance),
+                (None, None, Side::Local) => Arc::clone(&there.instance),
+            },
+        );
         self.has_conflict |= self.merge_state.is_conflict(&shown, &there.instance);
         let instance = self.merge_state.merge(&shown, &there.instance);
         let is_news = self.healthy.replace(there.healthy) != Some(there.healthy) || rules.is_read_only;
@@ -231,9 +237,9 @@ impl PersistentInstanceSync {
             plan.records
                 .push((WriteTarget::Persistent, endpoint.clone(), Some(note)));
         }
-        let Some(attempt) = self
-            .merge_state
-            .plan_remote_write(sides.now_ms, &instance, Some(&there.instance))
+        let Some(attempt) =
+            self.merge_state
+                .plan_remote_write(sides.now_ms, &instance, Some(&there.instance))
         else {
             return;
         };

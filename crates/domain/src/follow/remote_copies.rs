@@ -253,7 +253,8 @@ impl RemoteCopy {
             healthy: registered.healthy,
         };
         plan.add_local_patches(endpoint, &here, &wanted.instance);
-        if self.record.is_none() || (there.as_ref() == Some(&here) && self.record != Some(in_sync_record(&here)))
+        if self.record.is_none()
+            || (there.as_ref() == Some(&here) && self.record != Some(in_sync_record(&here)))
         {
             plan.records
                 .push((WriteTarget::Copy, endpoint.clone(), Some(in_sync_record(&here))));
@@ -344,13 +345,17 @@ impl RemoteCopy {
             healthy: true,
         });
         plan.add_remote_write(WriteOperation::Deregister, WriteTarget::Copy, endpoint, &last);
-        if sides.rules.keeps_edits && self.merge_state.is_edited && (listed.is_some() || self.listed.is_some()) {
+        if sides.rules.keeps_edits
+            && self.merge_state.is_edited
+            && (listed.is_some() || self.listed.is_some())
+        {
             // The remote edit outlives the synced instance. The edit must keep neither the sync marker nor the disabled
             // state from the application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
             last.instance = sides.local.with_overrides(endpoint, &last.instance);
             plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &last);
-            self.merge_state.plan_remote_write(sides.now_ms, &last.instance, None);
+            self.merge_state
+                .plan_remote_write(sides.now_ms, &last.instance, None);
         }
         true
     }

@@ -147,7 +147,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
 mod tests {
     use super::*;
 
-    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced, Observed};
+    use super::RemovalEffect::{EmptiesService, LeavesOthers, Observed, Replaced};
 
     fn missing_entries(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
         range.map(|thing| (thing, effect)).collect()

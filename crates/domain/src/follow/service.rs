@@ -57,7 +57,10 @@ impl ServiceSyncState {
     /// Marks the removals that the remote registry performed within one uninterrupted session.
     fn mark_observed_removals(&mut self, contact: Option<u64>, plan: &mut SyncPlan) {
         let is_unbroken = contact.is_some() && std::mem::replace(&mut self.session_id, contact) == contact;
-        let copies = plan.stale_copies.iter_mut().map(|(endpoint, effect)| (endpoint, effect));
+        let copies = plan
+            .stale_copies
+            .iter_mut()
+            .map(|(endpoint, effect)| (endpoint, effect));
         let persistent = plan.removed.iter_mut().filter(|(side, ..)| *side == Side::Local);
         let before = std::mem::take(&mut self.missing_at_session_start);
         for (endpoint, effect) in copies.chain(persistent.map(|(_, endpoint, effect)| (endpoint, effect))) {

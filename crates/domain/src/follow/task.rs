@@ -234,7 +234,9 @@ impl SyncRecord {
         match (self, before) {
             (
                 SyncRecord::InSync {
-                    md5s, loser_md5: None, ..
+                    md5s,
+                    loser_md5: None,
+                    ..
                 },
                 Some(SyncRecord::InSync { loser_md5, .. }),
             ) => SyncRecord::for_current_task(md5s, loser_md5),

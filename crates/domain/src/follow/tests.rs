@@ -131,7 +131,10 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
     let metadata = [("preserved.ip.delete.timeout", "3000"), ("zone", "a")];
     here.clients.insert(endpoint(), registered(true, &metadata));
     let writes = compute_plan(&mut ServiceSyncState::default(), &there, &here).writes;
-    let writes: Vec<_> = writes.into_iter().map(|it| (it.operation, it.registered)).collect();
+    let writes: Vec<_> = writes
+        .into_iter()
+        .map(|it| (it.operation, it.registered))
+        .collect();
     assert_eq!(
         writes,
         [(WriteOperation::Register, registered(true, &metadata[1..]))]

@@ -134,7 +134,10 @@ mod tests {
         let of = |theirs, ours, known| compare(theirs, ours, known, Side::Remote);
         let both = base_md5s(MD5_A, MD5_A).expect("both are there");
         assert_eq!(of(MD5_A, MD5_A, None), SyncStep::MarkInSync(both));
-        assert_eq!(of(MD5_A, MD5_A, base_md5s(MD5_B, MD5_B)), SyncStep::MarkInSync(both));
+        assert_eq!(
+            of(MD5_A, MD5_A, base_md5s(MD5_B, MD5_B)),
+            SyncStep::MarkInSync(both)
+        );
         assert_eq!(of(MD5_A, MD5_A, base_md5s(MD5_A, MD5_A)), SyncStep::Nothing);
         assert_eq!(of(None, None, None), SyncStep::Nothing);
         assert_eq!(of(None, None, base_md5s(MD5_A, MD5_A)), SyncStep::DeleteRecord);
@@ -149,7 +152,10 @@ mod tests {
     #[test]
     fn preferred_side_wins_conflict() {
         for decides in [Side::Remote, Side::Local] {
-            assert_eq!(compare(MD5_A, MD5_B, None, decides), SyncStep::ResolveConflict(decides));
+            assert_eq!(
+                compare(MD5_A, MD5_B, None, decides),
+                SyncStep::ResolveConflict(decides)
+            );
             assert_eq!(
                 compare(MD5_A, MD5_B, base_md5s(MD5_C, MD5_C), decides),
                 SyncStep::ResolveConflict(decides)

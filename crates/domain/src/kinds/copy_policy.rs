@@ -92,7 +92,7 @@ impl StoredKind {
     /// Returns how `copier` handles this kind.
     pub fn copy_policy(self, copier: CopyOperation) -> CopyPolicy {
         use CopyOperation::{Clone, Export, Import, Promote};
-        use CopyPolicy::{Copied, Internal, Skipped, ClusterScoped};
+        use CopyPolicy::{ClusterScoped, Copied, Internal, Skipped};
         match (self, copier) {
             (Config | McpServer | Agent, _) => Copied,
             (Namespace, Import | Export | CopyOperation::Follow) => Copied,
@@ -110,15 +110,21 @@ impl StoredKind {
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
             (Service, CopyOperation::Follow) => Skipped("each registry keeps its own service settings"),
             (Service | Instance, Promote | Clone) => Skipped("each namespace has its own services"),
-            (Override, _) => Skipped("instance settings apply only to the source's instances; set them again in the target"),
+            (Override, _) => Skipped(
+                "instance settings apply only to the source's instances; set them again in the target",
+            ),
             (Proposal, _) => Skipped("approvals are valid only in the source; create the proposals again"),
             (ApprovalRule, _) => Skipped("set approval rules with `rnacos namespace approvals`"),
             (SyntaxRule, _) => Skipped("set syntax rules with `rnacos namespace syntax`"),
             (NamespaceSetting, _) => Skipped("edit namespace settings on the namespace page of the console"),
-            (Quota, _) => Skipped("quotas are not enforced; set them again in the target if your tools read them"),
+            (Quota, _) => {
+                Skipped("quotas are not enforced; set them again in the target if your tools read them")
+            }
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | CopyOperation::Follow)
-            | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => ClusterScoped,
+            | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => {
+                ClusterScoped
+            }
             (Membership | Session | SigningSecret, _) => Internal,
         }
     }
@@ -127,7 +133,9 @@ impl StoredKind {
     pub fn object_references(self) -> ObjectReferences {
         match self {
             McpServer => ObjectReferences::ServiceWithNamespace,
-            Variant | History | Proposal | ApprovalRule | SyntaxRule => ObjectReferences::SameNamespace(Config),
+            Variant | History | Proposal | ApprovalRule | SyntaxRule => {
+                ObjectReferences::SameNamespace(Config)
+            }
             Agent | Instance | Override => ObjectReferences::SameNamespace(Service),
             Permission | Webhook | Follow => ObjectReferences::Namespaces,
             Membership | Session | Namespace | Config | Prompt | Skill | Service | NamespaceSetting

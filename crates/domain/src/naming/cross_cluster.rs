@@ -102,7 +102,8 @@ impl Registry {
             let asked = self
                 .entry(service, endpoint)
                 .map_or_else(Vec::new, |entry| self.own_connections(entry));
-            self.events.extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
+            self.events
+                .extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
         } else {
             self.remove_own_record(now_ms, service, endpoint, &Owner::Heartbeats);
         }

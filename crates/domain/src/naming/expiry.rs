@@ -2,7 +2,7 @@
 
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
-use super::record::{RecordBody, Owner, Record, RecordKey};
+use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
 
@@ -114,13 +114,17 @@ impl Registry {
         let from_ms = self.deadline_start_ms(entry, record);
         let again_ms = match self.expiry_action(now_ms, from_ms, record) {
             ExpiryAction::Reschedule(at_ms) => at_ms,
-            ExpiryAction::Remove => return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Heartbeats),
+            ExpiryAction::Remove => {
+                return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
+            }
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
                 if is_bug_enabled(Bug::TimerDrawsStamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }
-                let RecordBody::Live { instance, .. } = body else { return };
+                let RecordBody::Live { instance, .. } = body else {
+                    return;
+                };
                 let at_ms = from_ms + instance.delete_timeout_ms();
                 let body = RecordBody::Live {
                     instance,

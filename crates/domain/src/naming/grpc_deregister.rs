@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::record::{RecordBody, Owner, Record};
+use super::record::{Owner, Record, RecordBody};
 use super::registry::{Registry, RegistryEvent};
 
 impl Registry {
@@ -52,12 +52,16 @@ impl Registry {
         let asked = self
             .entry(service, endpoint)
             .map_or_else(Vec::new, |entry| self.own_connections(entry));
-        self.events.extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
+        self.events
+            .extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
     }
 
     /// Connections of this node that keep an instance alive.
     pub(super) fn own_connections(&self, entry: &super::service::Entry) -> Vec<Arc<str>> {
-        let own = entry.records.iter().filter(|record| record.origin == self.local_origin);
+        let own = entry
+            .records
+            .iter()
+            .filter(|record| record.origin == self.local_origin);
         own.filter_map(|record| match (&record.owner, &record.body) {
             (Owner::Connection(id), RecordBody::Live { .. }) => Some(Arc::clone(id)),
             _ => None,

@@ -27,7 +27,8 @@ impl Registry {
     pub fn health_details(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthDetails> {
         let seen = self.instance(service, endpoint)?;
         let entry = self.entry(service, endpoint)?;
-        let is_beaten = |record: &&Record| record.origin == self.local_origin && record.owner == Owner::Heartbeats;
+        let is_beaten =
+            |record: &&Record| record.origin == self.local_origin && record.owner == Owner::Heartbeats;
         let beaten = entry
             .winning_record()
             .filter(|_| seen.ephemeral)

@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::bucket_index;
 use super::expiry::TIMER_MAX_MS;
-use super::record::{RecordBody, Owner, Record, RecordKey};
+use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
 use super::stamp::Stamp;
@@ -144,7 +144,8 @@ impl Registry {
         self.tombstones -= usize::from(!record.is_live());
         let bucket = bucket_index(service);
         if !is_bug_enabled(Bug::RemovedStaysInDigest) {
-            self.digest.toggle_record(bucket, record.digest(service, endpoint));
+            self.digest
+                .toggle_record(bucket, record.digest(service, endpoint));
         }
         if let Some(key) = self.own.remove(record.id) {
             self.changes.record_removal(key, record.revision);

@@ -26,7 +26,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
-use super::record::{RecordBody, Origin, Owner, Record};
+use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Registry;
 use super::service::Entry;
 use super::stamp::Stamp;
@@ -183,13 +183,19 @@ impl Registry {
             return;
         }
         let connect_count = self.reconnecting.connect_count;
-        let first = AdoptionScan { bucket: 0, connect_count };
+        let first = AdoptionScan {
+            bucket: 0,
+            connect_count,
+        };
         let scan = self.reconnecting.scans.entry(lost).or_insert(first);
         if scan.bucket == BUCKET_COUNT {
             if scan.connect_count == connect_count {
                 return;
             }
-            *scan = AdoptionScan { bucket: 0, connect_count };
+            *scan = AdoptionScan {
+                bucket: 0,
+                connect_count,
+            };
         }
         let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
         while bucket < BUCKET_COUNT && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
@@ -270,7 +276,9 @@ impl Registry {
             until_ms <= now_ms
                 || address_from_connection_id(id).is_none_or(|address| !addresses.contains_key(address))
         };
-        let over = adopted.iter().filter(|(id, adopted)| is_over(id, adopted.until_ms));
+        let over = adopted
+            .iter()
+            .filter(|(id, adopted)| is_over(id, adopted.until_ms));
         let over: Vec<Arc<str>> = over
             .map(|(id, _)| Arc::clone(id))
             .take(ADOPTION_BATCH_SIZE)
@@ -288,7 +296,8 @@ impl Registry {
         let Owner::Connection(id) = &record.owner else {
             return false;
         };
-        record.origin == self.local_origin && (self.reconnecting.adopted.contains_key(id) || self.reconnecting.retained.contains(id))
+        record.origin == self.local_origin
+            && (self.reconnecting.adopted.contains_key(id) || self.reconnecting.retained.contains(id))
     }
 
     /// Drops a retained record after any node has reported a newer record of the instance.

@@ -1,7 +1,7 @@
 //! The service registry of this node: its own records and replicas of the records of other nodes.
 
-mod service_index;
 mod reads;
+mod service_index;
 mod writes;
 
 pub(super) use writes::ViewUpdater;
@@ -17,7 +17,7 @@ use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{OwnRecordKeys, RecordId};
 use super::reconnecting::ReconnectTracker;
-use super::record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
+use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};

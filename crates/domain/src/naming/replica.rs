@@ -13,7 +13,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::bugs::{Bug, is_bug_enabled};
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
 use super::local_record_keys::RecordId;
-use super::record::{RecordBody, Origin, Owner, Record, RecordKey, Revision};
+use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
 use super::stamp::Stamp;

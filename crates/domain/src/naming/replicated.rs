@@ -164,7 +164,9 @@ impl Registry {
     /// Applies one value of the replicated state.
     pub fn apply_replicated(&mut self, now_ms: u64, change: &ReplicatedNamingValue) {
         match change {
-            ReplicatedNamingValue::Service { service, value } => self.set_service(now_ms, service, value.clone()),
+            ReplicatedNamingValue::Service { service, value } => {
+                self.set_service(now_ms, service, value.clone())
+            }
             ReplicatedNamingValue::Cluster {
                 service,
                 cluster,

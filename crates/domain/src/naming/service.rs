@@ -8,7 +8,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
 use super::operator_settings::OperatorSettings;
-use super::record::{RecordBody, Origin, Owner, Record};
+use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Kind;
 use super::stamp::Stamp;
 use super::synced_instances::merge_with_synced_instance;
@@ -183,7 +183,11 @@ impl Service {
         self.persistent = self.persistent + usize::from(stands) - usize::from(stood);
         self.live = self.live + usize::from(after.is_some()) - usize::from(before.is_some());
         self.empty_since = (self.live == 0).then(|| self.empty_since.unwrap_or(now_ms));
-        self.last_kind = if self.live == 0 { held.or(self.last_kind) } else { None };
+        self.last_kind = if self.live == 0 {
+            held.or(self.last_kind)
+        } else {
+            None
+        };
         let is_copy = |seen: &Option<InstanceView>| seen.as_ref().map(|seen| seen.is_copy);
         let is_replaced = is_copy(&before) != is_copy(&after);
         // Only operators see the source of an instance, so subscribers need no notification.

@@ -84,7 +84,8 @@ impl Registry {
             if let Some(copy) = &entry.copy {
                 sides.copies.insert(endpoint.clone(), (**copy).clone());
             }
-            if let Some(RecordBody::Live { instance, healthy }) = entry.winning_record().map(|record| &record.body)
+            if let Some(RecordBody::Live { instance, healthy }) =
+                entry.winning_record().map(|record| &record.body)
             {
                 let (instance, healthy) = (Arc::clone(instance), *healthy);
                 sides

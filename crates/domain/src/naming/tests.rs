@@ -517,7 +517,10 @@ fn live_connection_overrides_remote_tombstone() {
     b.deregister(2, &service("s"), &endpoint_with_port(1));
     replicate_changes(3, &b, &mut a);
     assert_eq!(visible_instances(&a, "s"), []);
-    assert!(a.take_events().contains(&RegistryEvent::HiddenByTombstone("c".into())));
+    assert!(
+        a.take_events()
+            .contains(&RegistryEvent::HiddenByTombstone("c".into()))
+    );
     a.reregister_hidden_instances(4, &Arc::from("c"));
     replicate_changes(5, &a, &mut b);
     assert_eq!(

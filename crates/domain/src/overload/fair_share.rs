@@ -78,7 +78,8 @@ impl FairShareThrottle {
 
     pub(super) fn tick(&mut self, now: Duration, strain: LoadLevel) {
         let passed = now.saturating_sub(std::mem::replace(&mut self.ticked, now));
-        self.overloaded_since = (strain == LoadLevel::Overloaded).then(|| self.overloaded_since.unwrap_or(now));
+        self.overloaded_since =
+            (strain == LoadLevel::Overloaded).then(|| self.overloaded_since.unwrap_or(now));
         let Some(pressed) = self.last_pressure else {
             // One late measurement does not indicate overload: the process may have been paused.
             let has_lasted = self
@@ -100,7 +101,9 @@ impl FairShareThrottle {
             // Clients above the initial quota get no burst, because their requests already fill the queues.
             let busy = self.usage.values_mut();
             busy.filter(|account| account.used > share * self.seconds)
-                .for_each(|account| account.rate_limiter = GcraLimiter::with_theoretical_arrival_time(now + BURST));
+                .for_each(|account| {
+                    account.rate_limiter = GcraLimiter::with_theoretical_arrival_time(now + BURST)
+                });
         }
         self.quota = share;
         if strain == LoadLevel::Overloaded {
@@ -154,7 +157,9 @@ impl FairShareThrottle {
                 return Duration::ZERO;
             }
         }
-        let wait = account.rate_limiter.required_delay(now, request_cost(request), share, BURST);
+        let wait = account
+            .rate_limiter
+            .required_delay(now, request_cost(request), share, BURST);
         if !wait.is_zero() {
             self.last_pressure = Some(now);
         }

@@ -81,7 +81,10 @@ impl ProxyFailureDetector {
 
     /// Stops retaining instances. Returns the connections whose instances must be removed now.
     pub fn release_all(&mut self) -> Vec<Arc<str>> {
-        let kept = self.proxies.values_mut().flat_map(|proxy| proxy.retained.drain(..));
+        let kept = self
+            .proxies
+            .values_mut()
+            .flat_map(|proxy| proxy.retained.drain(..));
         kept.map(|(_, connection)| connection).collect()
     }
 
@@ -93,7 +96,10 @@ impl ProxyFailureDetector {
 
     /// The proxies that have failed within the last minute.
     pub fn failed_proxies(&self) -> impl Iterator<Item = IpAddr> {
-        let failed = self.proxies.iter().filter(|(_, proxy)| !proxy.retained.is_empty());
+        let failed = self
+            .proxies
+            .iter()
+            .filter(|(_, proxy)| !proxy.retained.is_empty());
         failed.map(|(address, _)| *address)
     }
 }

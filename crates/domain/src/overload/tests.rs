@@ -123,7 +123,10 @@ fn queue_drains_and_stays_short_during_flood() {
                 _ => LoadLevel::Busy,
             };
             gate.tick(now, strain);
-            assert_eq!(gate.admit_request(&read_request(2), now), AdmissionDecision::Admit);
+            assert_eq!(
+                gate.admit_request(&read_request(2), now),
+                AdmissionDecision::Admit
+            );
             (due, worked) = (now + TICK, ms(0));
         }
         let takes = if has_waited { STEP / 2 } else { STEP };

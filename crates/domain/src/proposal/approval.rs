@@ -120,7 +120,12 @@ impl Proposal {
 
     /// Returns whether a user may publish the proposal. `is_recent` returns whether the roles from an external login
     /// are still valid.
-    fn user_may_publish(&self, name: &str, people: ApprovalContext<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
+    fn user_may_publish(
+        &self,
+        name: &str,
+        people: ApprovalContext<'_>,
+        is_recent: impl Fn(i64) -> bool,
+    ) -> bool {
         let directory = people.directory;
         let is_old = |user: &User| {
             user.external

@@ -97,9 +97,7 @@ impl ProposalIndex {
         let counts = self.counts_by_author(|known| !known.is_open);
         let count = |known: &ProposalSummary| counts.get(&known.author).filter(|_| by_author).copied();
         let max = others().map(|(_, known)| count(known)).max()?;
-        others()
-            .find(|(_, known)| count(known) == max)
-            .map(|(id, _)| *id)
+        others().find(|(_, known)| count(known) == max).map(|(id, _)| *id)
     }
 
     /// The next proposal whose content must be dropped, now that `newest` has finished. The content of `newest` is

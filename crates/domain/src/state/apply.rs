@@ -1,5 +1,6 @@
 //! Applies a range of committed log entries.
 
+mod audit_target;
 mod batch;
 mod follow;
 mod lock;
@@ -7,7 +8,6 @@ mod namespace;
 mod naming;
 mod proposal;
 mod resource;
-mod audit_target;
 mod trim;
 
 use std::collections::HashMap;
@@ -35,8 +35,8 @@ use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
 use crate::config::batch::StoredConfigVersions;
 use crate::config::change::{self, ChangeIds, VersionsAfter, VersionsBefore};
 use crate::config::{
-    Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, Entry, GrayVersions, HistoryId, Operation,
-    Publish, Removal, ConfigVersionMd5s,
+    Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, ConfigVersionMd5s, Entry, GrayVersions,
+    HistoryId, Operation, Publish, Removal,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
@@ -466,7 +466,9 @@ impl State {
             Operation::Insert => Outcome::ConfigInserted(id),
             _ => Outcome::ConfigUpdated(id),
         };
-        if !publish.imported_history.is_empty() && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None)) {
+        if !publish.imported_history.is_empty()
+            && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None))
+        {
             // IDs ascend within a history, so the row of this change comes last.
             edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
             self.store_imported_history(pending, publish, index)?;
@@ -672,7 +674,11 @@ impl State {
         };
         let head = match kept {
             Some(head) => head,
-            None => history_heads::look_up_head(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
+            None => history_heads::look_up_head(
+                &self.tables,
+                key,
+                super::is_sole_voter(self.membership.as_ref()),
+            )?,
         };
         Ok(HeadChange::new(head, formal.is_some()))
     }

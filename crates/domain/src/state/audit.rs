@@ -393,7 +393,9 @@ fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
         FollowEdit::SetPhase(SyncPhase::Paused) => Action::FollowPause,
         FollowEdit::SetPhase(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
         FollowEdit::Confirm => Action::FollowConfirm,
-        FollowEdit::PutRecords(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => return None,
+        FollowEdit::PutRecords(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => {
+            return None;
+        }
     };
     Some((action, String::new()))
 }

@@ -258,9 +258,7 @@ impl Command {
                 },
             ) => Feature::OrderedRetention.level(),
             (_, Command::Follow(edit)) if edit.uses_sync_base() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.uses_proposal_checks() => {
-                Feature::ProposalChecks.level()
-            }
+            (_, Command::Proposal(edit)) if edit.uses_proposal_checks() => Feature::ProposalChecks.level(),
             (_, Command::Follow(edit)) if edit.uses_sync_options() => Feature::SyncOptions.level(),
             (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
                 Feature::AccountStatus.level()
@@ -274,7 +272,8 @@ impl Command {
             (
                 _,
                 Command::Naming(
-                    NamingCommand::ServiceCreate { settings, .. } | NamingCommand::ServicePut { settings, .. },
+                    NamingCommand::ServiceCreate { settings, .. }
+                    | NamingCommand::ServicePut { settings, .. },
                 ),
             ) if settings.awaits_instances => Feature::ImportedServiceSettings.level(),
             (Some(author), _) if author.release.is_some() => Feature::ReleaseIds.level(),
@@ -282,7 +281,9 @@ impl Command {
                 _,
                 Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
             ) => Feature::Proposals.level(),
-            (Some(author), _) if author.author_type != AuthorType::Program || !author.emergency.is_empty() => {
+            (Some(author), _)
+                if author.author_type != AuthorType::Program || !author.emergency.is_empty() =>
+            {
                 Feature::AuditReasons.level()
             }
             (_, Command::Access(edit)) if access::uses_external_accounts(edit) => {
@@ -416,7 +417,9 @@ impl Command {
             }),
             Command::Proposal(edit) => edit.frees_space() && removes(K::Proposal),
             Command::OpenSession => true,
-            Command::ConfigRemove(Removal { gray_name: Some(_), .. }) => removes(K::Variant),
+            Command::ConfigRemove(Removal {
+                gray_name: Some(_), ..
+            }) => removes(K::Variant),
             Command::ConfigRemove(removal) => removes(K::from_config_group(removal.key.group())),
             Command::ConfigRemoveBatch { .. } => removes(K::Config),
             Command::NamespaceDelete(_) => removes(K::Namespace),
@@ -641,7 +644,11 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
         variant: version_selector_to_wire(&publish.version),
-        earlier: publish.imported_history.iter().map(imported_history::to_wire).collect(),
+        earlier: publish
+            .imported_history
+            .iter()
+            .map(imported_history::to_wire)
+            .collect(),
     }
 }
 

@@ -74,7 +74,8 @@ impl DigestHistory {
     }
 
     pub(super) fn point_at_index(&self, index: Index) -> Option<DigestPoint> {
-        find_point(&self.recent, index, 1).or_else(|| find_point(&self.checkpoints, index, CHECKPOINT_INTERVAL))
+        find_point(&self.recent, index, 1)
+            .or_else(|| find_point(&self.checkpoints, index, CHECKPOINT_INTERVAL))
     }
 }
 

@@ -74,7 +74,8 @@ impl Feature {
         let mut table = "| Level | Since version | Feature |\n|---|---|---|\n".to_owned();
         for (feature, description) in Feature::DESCRIPTIONS {
             let level = feature.level();
-            writeln!(table, "| {level} | 0.{level} | {description} |").expect("writing to a String cannot fail");
+            writeln!(table, "| {level} | 0.{level} | {description} |")
+                .expect("writing to a String cannot fail");
         }
         table
     }

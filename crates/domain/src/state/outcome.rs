@@ -133,7 +133,9 @@ impl Outcome {
             Outcome::Lock(LockOutcome::Waiting { position }) => (18, position.into(), 0),
             Outcome::Lock(LockOutcome::Released { count }) => (19, count.into(), 0),
             Outcome::Lock(LockOutcome::Done) => (20, 0, 0),
-            Outcome::Lock(LockOutcome::Refused(rejection)) => (21, variant_index(&LOCK_REJECTIONS, &rejection), 0),
+            Outcome::Lock(LockOutcome::Refused(rejection)) => {
+                (21, variant_index(&LOCK_REJECTIONS, &rejection), 0)
+            }
             Outcome::FollowDone => (30, 0, 0),
             Outcome::FollowRefused(rejection) => (31, variant_index(&SYNC_REJECTIONS, &rejection), 0),
             Outcome::ResourceDone => (34, 0, 0),

@@ -287,8 +287,7 @@ impl Reader {
         let mut found = Vec::new();
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
             let (key, head) = head?;
-            let key =
-                ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
+            let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if self.get(&key).is_some() || !wanted(&key) {
                 continue;
             }
@@ -565,7 +564,10 @@ fn read_history_row(
     head: HistoryHead,
     sequence: u64,
 ) -> Result<Option<ConfigHistoryRow>, ReadError> {
-    match read_history_rows(tables, key, sequence..=sequence).next().transpose()? {
+    match read_history_rows(tables, key, sequence..=sequence)
+        .next()
+        .transpose()?
+    {
         Some((_, stored)) => resolve_history_content(tables, head, sequence, stored),
         None => Ok(None),
     }

@@ -411,7 +411,9 @@ pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<Gray, RowError
     let key = ConfigKey::from_bytes(key).ok_or_else(malformed)?;
     let row = wire::GrayRow::decode(row).map_err(row_error(table))?;
     let md5 = md5_from_wire(&row.md5).map_err(row_error(table))?;
-    let rule = row.rule.ok_or_else(|| row_error(table)("the gray rule is missing"))?;
+    let rule = row
+        .rule
+        .ok_or_else(|| row_error(table)("the gray rule is missing"))?;
     let attributes = attributes_from_wire(row.r#type, row.app_name, row.encrypted_data_key, row.more)
         .map_err(row_error(table))?;
     Ok(Gray {
@@ -525,7 +527,9 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
         message: row.message.to_string(),
         day,
         content_follows,
-        more: row.has_all_attributes.then(|| extra_attributes_to_wire(&row.attributes)),
+        more: row
+            .has_all_attributes
+            .then(|| extra_attributes_to_wire(&row.attributes)),
         release: row.release,
     }
 }

@@ -30,8 +30,8 @@ use raft::EntryKind;
 use super::*;
 use crate::access::VisibilityFilter;
 use crate::config::{
-    Client, ConfigId, GrayError, GrayVersions, Pattern, Publish, Query, Removal, SelectedVersion,
-    VersionSelector, ConfigVersionMd5s,
+    Client, ConfigId, ConfigVersionMd5s, GrayError, GrayVersions, Pattern, Publish, Query, Removal,
+    SelectedVersion, VersionSelector,
 };
 use crate::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use crate::namespace::{NamespaceData, NamespaceError};

@@ -127,6 +127,9 @@ mod tests {
     #[test]
     fn no_notice_if_member_usage_is_unknown() {
         let full = [LimitUsage::new(LimitUsage::CONNECTIONS, 100, 100)];
-        assert_eq!(failover_capacity_notice(&[(1, &full), (2, &full), (3, &[])]), None);
+        assert_eq!(
+            failover_capacity_notice(&[(1, &full), (2, &full), (3, &[])]),
+            None
+        );
     }
 }

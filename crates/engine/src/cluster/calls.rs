@@ -15,8 +15,8 @@ use super::identity::{CallerKind, Identity, cluster_id_bytes, cluster_id_from_by
 use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
-    entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
-    refusal_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
+    disk_space_level_from_proto, disk_space_level_to_proto, entry_id_from_proto, entry_id_to_proto,
+    member_from_proto, member_to_proto, refusal_from_proto, refusal_to_proto,
 };
 use crate::capacity::LimitUsage;
 use proto::cluster as pb;

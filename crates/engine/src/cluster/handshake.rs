@@ -150,7 +150,13 @@ pub(super) fn verify_hello(
     };
     let result = check_caller_identity(kind, &parsed, server);
     HandshakeResult {
-        reply: build_reply(&token.with_only_secret(secret_index), server, challenge, hello, &result),
+        reply: build_reply(
+            &token.with_only_secret(secret_index),
+            server,
+            challenge,
+            hello,
+            &result,
+        ),
         caller: Some((kind, parsed.caller, parsed.target)),
         secret_index,
         result,

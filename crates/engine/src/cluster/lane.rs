@@ -289,7 +289,11 @@ impl Lane {
     }
 
     /// Sends queued messages until the peer leaves the cluster or an on-demand lane reaches its idle timeout.
-    async fn send_queued_messages(&self, peer: &Peer, stream: &mut SendStream<Bytes>) -> Result<(), StreamError> {
+    async fn send_queued_messages(
+        &self,
+        peer: &Peer,
+        stream: &mut SendStream<Bytes>,
+    ) -> Result<(), StreamError> {
         let mut batch = Vec::new();
         let mut out = BytesMut::with_capacity(CHUNK_BYTES);
         loop {

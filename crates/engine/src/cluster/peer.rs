@@ -10,9 +10,9 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::dial::{Credentials, DialError};
-use super::log_limiter::FailureLogLimiter;
 use super::identity::ExpectedPeer;
 use super::lane::{Lane, MessageClass, ReconnectSignal, rejection_reason};
+use super::log_limiter::FailureLogLimiter;
 use super::rejection::HandshakeRejection;
 use super::service::PeerService;
 use crate::clock;
@@ -189,7 +189,10 @@ impl Peer {
             cluster_id: self.credentials.identity.cluster_id,
             node_id: Some(self.id),
             incarnation: Some(self.incarnation),
-            newest: self.credentials.known_boots.newest_boot(self.id, self.incarnation),
+            newest: self
+                .credentials
+                .known_boots
+                .newest_boot(self.id, self.incarnation),
         }
     }
 
@@ -227,7 +230,10 @@ impl Peer {
 
     /// Why connections with this peer do not use TLS, see [`PeerConnectionStatus::plaintext_reason`].
     fn plaintext_reason(&self, arrival: InboundSecurity) -> Option<String> {
-        let called = self.lanes.iter().find_map(|lane| lock(&lane.plaintext_reason).clone());
+        let called = self
+            .lanes
+            .iter()
+            .find_map(|lane| lock(&lane.plaintext_reason).clone());
         let token = &self.credentials.token;
         let prefers = token.tls().is_some_and(|tls| !tls.is_required());
         let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;

@@ -27,11 +27,11 @@ use tracing::{debug, info, warn};
 
 use super::boots::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
-use super::log_limiter::FailureLogLimiter;
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
 use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, VERSION};
 use super::link::{LinkKind, Links};
+use super::log_limiter::FailureLogLimiter;
 use super::peer::InboundSecurity;
 use super::rejection::HandshakeRejection;
 use super::service::{BoxFuture, PeerService};
@@ -258,7 +258,9 @@ impl InboundConnection {
             PeerAuthState::Authenticated(from) if path == CALL_PATH => {
                 Ok(Box::pin(self.clone().handle_call(from, exchange)))
             }
-            PeerAuthState::Authenticated(from) if from.kind == CallerKind::Member => self.route_link(from, exchange),
+            PeerAuthState::Authenticated(from) if from.kind == CallerKind::Member => {
+                self.route_link(from, exchange)
+            }
             _ => Err(Box::new(exchange)),
         }
     }
@@ -355,7 +357,8 @@ impl InboundConnection {
         let peer = self.report_handshake_result(verdict);
         if let Some(peer) = &peer {
             // The state is set before the response is sent, so that the caller's next request is accepted.
-            self.auth_state.send_replace(PeerAuthState::Authenticated(peer.clone()));
+            self.auth_state
+                .send_replace(PeerAuthState::Authenticated(peer.clone()));
         }
         send_all(&mut reply, frame, true).await?;
         Ok(peer)

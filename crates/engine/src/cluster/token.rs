@@ -232,7 +232,13 @@ impl ClusterToken {
     }
 }
 
-fn handshake_hmac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], response: &[u8]) -> Hmac<Sha256> {
+fn handshake_hmac(
+    key: &[u8],
+    label: &[u8],
+    challenge: &Nonce,
+    hello: &[u8],
+    response: &[u8],
+) -> Hmac<Sha256> {
     let mut mac =
         Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);

@@ -17,7 +17,7 @@ use super::dial::Credentials;
 use super::identity::{ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX};
 use super::link::LinkHub;
-use super::peer::{InboundSecurity, Peer, PeerParts, PeerConnectionStatus};
+use super::peer::{InboundSecurity, Peer, PeerConnectionStatus, PeerParts};
 use super::service::PeerService;
 use super::wire::accounted_size_bytes;
 use crate::clock;

@@ -25,8 +25,8 @@ use storage::codec::{self, CodecError};
 use super::limits::FRAME_BYTES_MAX;
 pub(super) use conversions::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
-    entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
-    refusal_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
+    disk_space_level_from_proto, disk_space_level_to_proto, entry_id_from_proto, entry_id_to_proto,
+    member_from_proto, member_to_proto, refusal_from_proto, refusal_to_proto,
 };
 use proto::cluster as pb;
 

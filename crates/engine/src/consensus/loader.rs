@@ -70,7 +70,11 @@ impl LogLoader {
     }
 }
 
-fn load_from_disk(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<LoadResult, ReadError> {
+fn load_from_disk(
+    reader: &LogReader,
+    snapshots: &Snapshots,
+    what: LoadTarget,
+) -> Result<LoadResult, ReadError> {
     match what {
         LoadTarget::Entries { range, bytes_max } => match reader.entries(range, bytes_max) {
             Ok(entries) => Ok(LoadResult::Entries(entries)),

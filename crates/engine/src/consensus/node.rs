@@ -25,14 +25,14 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::applier::{Applier, ApplierParts, ApplierTask};
-use super::handle::{Handle, ProposeError, REQUESTS_MAX, NodeRequest, HandleState};
+use super::batching::RoundBatcher;
+use super::handle::{Handle, HandleState, NodeRequest, ProposeError, REQUESTS_MAX};
 use super::loader::LogLoader;
 use super::pending::{PendingOperations, ReadyAttempt, request_id_base};
-use super::transport::Transport;
-use super::queues::{MessageBatch, Inbox, InboxCounters, MESSAGES_MAX, QueueGauges};
-use super::batching::RoundBatcher;
+use super::queues::{Inbox, InboxCounters, MESSAGES_MAX, MessageBatch, QueueGauges};
 use super::status::{self, Counts, NodeStatus};
 use super::ticks::{TICK, TickTimer};
+use super::transport::Transport;
 use crate::clock;
 use crate::shutdown::Shutdown;
 use domain::model::OperationId;
@@ -566,7 +566,10 @@ impl Node {
     fn on_request(&mut self, request: NodeRequest) {
         match request {
             NodeRequest::Propose(ticket) => {
-                if let Some(ready) = self.pending.start_first_attempt(ticket, self.role.term, self.tick) {
+                if let Some(ready) = self
+                    .pending
+                    .start_first_attempt(ticket, self.role.term, self.tick)
+                {
                     self.proposals.push(proposal_from_attempt(ready));
                 }
             }

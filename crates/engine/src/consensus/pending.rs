@@ -145,7 +145,12 @@ impl PendingOperations {
     }
 
     /// Begins the first attempt of an operation. Returns `None` if its writer has stopped waiting.
-    pub(crate) fn start_first_attempt(&self, ticket: OperationTicket, term: Term, tick: u64) -> Option<ReadyAttempt> {
+    pub(crate) fn start_first_attempt(
+        &self,
+        ticket: OperationTicket,
+        term: Term,
+        tick: u64,
+    ) -> Option<ReadyAttempt> {
         let mut inner = self.lock();
         let operation = inner.operations.get(&ticket.0)?;
         if operation.attempt != AttemptState::None {

@@ -20,7 +20,10 @@ pub(super) struct TickTimer {
 
 impl TickTimer {
     pub(super) fn new(now: Instant) -> TickTimer {
-        TickTimer { last: now, deferrable: 0 }
+        TickTimer {
+            last: now,
+            deferrable: 0,
+        }
     }
 
     /// Deadline by which the loop must deliver ticks, even without other input.

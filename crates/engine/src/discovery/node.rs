@@ -12,8 +12,8 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use super::record_file::{RecordFileWriter, SavedRecords, newest_record_stamp};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
+use super::record_file::{RecordFileWriter, SavedRecords, newest_record_stamp};
 use super::response_cache::ResponseCache;
 use super::rows::{RowLoadState, RowLoader};
 use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
@@ -381,7 +381,12 @@ impl Discovery {
         }
         let registry = &mut shared.registry;
         registry.observe_operation_stamp(now_ms, received_stamp);
-        let old = registry.logical_times(now_ms).records.0.saturating_sub(received_stamp.0) >= duration_to_ms(FORWARD_TIMEOUT);
+        let old = registry
+            .logical_times(now_ms)
+            .records
+            .0
+            .saturating_sub(received_stamp.0)
+            >= duration_to_ms(FORWARD_TIMEOUT);
         let places = affected_endpoints(registry, now_ms, &operation);
         let beaten = places
             .iter()

@@ -29,7 +29,13 @@ struct OversizedList {
 
 impl OversizedServices {
     /// Records that a list was rendered. `is_whole` is true if no filter has excluded instances.
-    pub(super) fn record(&mut self, service: &ServiceKey, content_stamp: Stamp, bytes: usize, is_whole: bool) {
+    pub(super) fn record(
+        &mut self,
+        service: &ServiceKey,
+        content_stamp: Stamp,
+        bytes: usize,
+        is_whole: bool,
+    ) {
         if bytes < OVERSIZED_LIST_BYTES {
             if is_whole {
                 self.0.remove(service);

@@ -151,7 +151,9 @@ impl RecordFileWriter {
             |registry: &Registry, now_ms| (registry.local_origin(), registry.newest_revision(), now_ms);
         let (me, newest, now_ms) = node.with_registry(read);
         match self.file {
-            Some(_) => self.origin != Some(me) || self.saved_revision != newest || now_ms >= self.rewrite_deadline_ms,
+            Some(_) => {
+                self.origin != Some(me) || self.saved_revision != newest || now_ms >= self.rewrite_deadline_ms
+            }
             None => !self.failed || now_ms >= self.rewrite_deadline_ms,
         }
     }
@@ -163,7 +165,8 @@ impl RecordFileWriter {
             self.saved_revision = Revision::default();
         }
         let file = self.file.take();
-        let serves = |file: &FrameFile| !self.needs_rewrite(file, node) && node.now_ms() < self.rewrite_deadline_ms;
+        let serves =
+            |file: &FrameFile| !self.needs_rewrite(file, node) && node.now_ms() < self.rewrite_deadline_ms;
         let mut file = match file.filter(|file| first || serves(file)) {
             Some(file) => file,
             None => self.rewrite(node)?,

@@ -177,7 +177,9 @@ impl RenderJob {
     /// share all bytes before that field.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
-            RenderSource::PreviousResponse(json) => json.with_suffix(replace_timestamp(json.suffix(), self.stamp)),
+            RenderSource::PreviousResponse(json) => {
+                json.with_suffix(replace_timestamp(json.suffix(), self.stamp))
+            }
             RenderSource::Snapshot(whole) => {
                 let view = View {
                     stamp: self.stamp,
@@ -312,7 +314,9 @@ impl ResponseCache {
     ) -> Arc<ServiceSnapshot> {
         let whole = Arc::new(registry.service_snapshot(service).unwrap_or_default());
         if whole.len() >= LARGE_SERVICE_HOSTS {
-            self.update_entry(service, content, |shown| shown.snapshot = Some(Arc::clone(&whole)));
+            self.update_entry(service, content, |shown| {
+                shown.snapshot = Some(Arc::clone(&whole))
+            });
         }
         whole
     }
@@ -335,9 +339,17 @@ impl ResponseCache {
             stamp,
             ..
         } = job;
-        self.oversized
-            .record(&service, content_stamp, json.size_bytes(), filter == Filter::default());
-        if registry.service_stamps(&service).map(|(content_stamp, _)| content_stamp) != Some(content_stamp) {
+        self.oversized.record(
+            &service,
+            content_stamp,
+            json.size_bytes(),
+            filter == Filter::default(),
+        );
+        if registry
+            .service_stamps(&service)
+            .map(|(content_stamp, _)| content_stamp)
+            != Some(content_stamp)
+        {
             return;
         }
         let response = CachedResponse {
@@ -570,7 +582,14 @@ mod tests {
 
     fn register(registry: &mut Registry, port: u16) {
         let place = Endpoint::new("10.0.0.1", port, "");
-        let done = registry.register(0, &Owner::Heartbeats, &service_key(), &place, Instance::default(), true);
+        let done = registry.register(
+            0,
+            &Owner::Heartbeats,
+            &service_key(),
+            &place,
+            Instance::default(),
+            true,
+        );
         assert_eq!(done, Ok(()));
     }
 
@@ -648,9 +667,13 @@ mod tests {
     fn large_list_with_new_timestamp_shares_instance_bytes() {
         let (mut responses, mut registry) = (ResponseCache::default(), test_registry(200));
         let mut answer = |registry: &Registry| {
-            let ResponseLookup::Job(job) =
-                responses.find(registry, 0, &service_key(), &cluster_filter(""), ResponseFormat::Grpc)
-            else {
+            let ResponseLookup::Job(job) = responses.find(
+                registry,
+                0,
+                &service_key(),
+                &cluster_filter(""),
+                ResponseFormat::Grpc,
+            ) else {
                 panic!("nothing is ready with this stamp");
             };
             let json = job.render_response();
@@ -736,7 +759,10 @@ mod tests {
 
     #[test]
     fn filters_of_large_service_share_one_registry_read() {
-        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(LARGE_SERVICE_HOSTS as u16));
+        let (mut responses, mut registry) = (
+            ResponseCache::default(),
+            test_registry(LARGE_SERVICE_HOSTS as u16),
+        );
         let looked = |job: Option<Box<RenderJob>>| match job.map(|job| job.from) {
             Some(RenderSource::Snapshot(whole)) => whole,
             other => panic!("{other:?}"),

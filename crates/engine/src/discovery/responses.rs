@@ -34,7 +34,8 @@ impl DiscoveryState {
         {
             ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
         } else {
-            self.response_cache.find(&self.registry, now_ms, service, filter, form)
+            self.response_cache
+                .find(&self.registry, now_ms, service, filter, form)
         };
         (state.unwrap_or_default(), found)
     }
@@ -129,7 +130,10 @@ impl Discovery {
     /// Renders a large response, one at a time. Any number of clients that read large services with different filters
     /// thus occupy a single CPU, and the other worker threads remain free.
     fn render_exclusively(&self, job: RenderJob) -> SharedJson {
-        let _turn = self.slow_render_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = self
+            .slow_render_lock
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let meanwhile = self.lock().response_cache.find_concurrently_rendered(&job);
         meanwhile.unwrap_or_else(|| {
             let json = job.render_response();
@@ -141,7 +145,9 @@ impl Discovery {
     fn cache_response(&self, job: RenderJob, json: &SharedJson) {
         let mut shared = self.lock();
         let DiscoveryState {
-            registry, response_cache, ..
+            registry,
+            response_cache,
+            ..
         } = &mut *shared;
         response_cache.store(registry, job, json);
     }

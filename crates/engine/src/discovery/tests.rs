@@ -10,7 +10,7 @@ use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use storage::{Watermark, WatermarkFile};
 
-use domain::naming::{RecordBody, Filter, Instance, RegistryEvent, ReplicatedNamingValue, StoredInstance};
+use domain::naming::{Filter, Instance, RecordBody, RegistryEvent, ReplicatedNamingValue, StoredInstance};
 
 fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
@@ -120,7 +120,8 @@ async fn responses_are_cached_until_service_changes() {
     let again = node.query(&service_key(), &filter, ResponseFormat::Http);
     assert_eq!(first.as_ptr(), again.as_ptr(), "the same bytes");
     let grpc = node.query(&service_key(), &filter, ResponseFormat::Grpc);
-    let name = |response: &[u8]| serde_json::from_slice::<serde_json::Value>(response).unwrap()["name"].clone();
+    let name =
+        |response: &[u8]| serde_json::from_slice::<serde_json::Value>(response).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
     // A new subscriber gets the same response with a higher timestamp.
     let raised = node
@@ -237,7 +238,10 @@ fn events_are_published_immediately() {
 }
 
 /// A forwarded operation with its logical time, from a node that does not know the instance.
-fn forwarded_request(received_stamp: domain::naming::Stamp, operation: InstanceOperation) -> forward::Request {
+fn forwarded_request(
+    received_stamp: domain::naming::Stamp,
+    operation: InstanceOperation,
+) -> forward::Request {
     forward::Request {
         id: 1,
         received_stamp,
@@ -271,7 +275,10 @@ async fn forward_reply_has_record_except_for_noop_heartbeat() {
     };
     let taken = OperationResult::Beat { interval_ms: 5_000 };
     let (done, born) = says(beat());
-    assert!(matches!(born, Some(RecordBody::Live { healthy: true, .. })), "{born:?}");
+    assert!(
+        matches!(born, Some(RecordBody::Live { healthy: true, .. })),
+        "{born:?}"
+    );
     assert_eq!((done, says(beat())), (taken.clone(), (taken, None)));
     let (done, registered) = says(register_operation().kind);
     assert_eq!((done, registered.is_some()), (OperationResult::Success, true));
@@ -323,8 +330,11 @@ async fn registration_timestamp_exceeds_forwarder_timestamp() {
     let dir = tempfile::tempdir().unwrap();
     let node = open_discovery(dir.path());
     node.execute(register_operation());
-    let highest =
-        || node.with_registry(|registry, _| registry.highest_stamp(&service_key(), &register_operation().endpoint));
+    let highest = || {
+        node.with_registry(|registry, _| {
+            registry.highest_stamp(&service_key(), &register_operation().endpoint)
+        })
+    };
     let first = highest();
     let highest_known_stamp = domain::naming::Stamp(first.0 + 5);
     let again = forward::Request {
@@ -363,7 +373,10 @@ async fn heartbeat_instance_belongs_to_one_cluster() {
     node.execute(other("10.0.0.1", 81));
     node.execute(other("10.0.0.0", 80));
     for cluster in ["b", "DEFAULT", "c"] {
-        assert_eq!(node.execute(within(cluster, register_operation())), OperationResult::Success);
+        assert_eq!(
+            node.execute(within(cluster, register_operation())),
+            OperationResult::Success
+        );
         assert_eq!(registered_clusters(&node), ["a", cluster, "a"]);
     }
     // A heartbeat that was sent earlier does not register the instance again.
@@ -420,7 +433,10 @@ async fn deregistration_without_cluster_finds_instance() {
         ..in_c
     };
     node.execute(late);
-    assert!(registered_clusters(&node).is_empty(), "as after any deregistration");
+    assert!(
+        registered_clusters(&node).is_empty(),
+        "as after any deregistration"
+    );
     // The instance in the default cluster is removed first.
     node.execute(register_operation());
     node.update(|registry, now_ms| {
@@ -538,7 +554,10 @@ async fn node_killed_after_first_registration_waits_for_clients() {
     running.abort();
     let node = open_discovery(dir.path());
     node.run_tick();
-    assert_eq!(listed_instance_count(&node).await, Err(Readiness::AwaitingClients));
+    assert_eq!(
+        listed_instance_count(&node).await,
+        Err(Readiness::AwaitingClients)
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -573,7 +592,10 @@ async fn single_node_restores_records_after_restart() {
             "never empty"
         );
         let RecordFileCondition::Intact = kept else {
-            assert_eq!(listed_instance_count(&node).await, Err(Readiness::AwaitingClients));
+            assert_eq!(
+                listed_instance_count(&node).await,
+                Err(Readiness::AwaitingClients)
+            );
             continue;
         };
         assert_eq!(node.readiness(), Readiness::Provisional);
@@ -661,7 +683,10 @@ async fn cluster_waits_for_clients_before_serving_saved_records() {
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(14)).await;
-    assert_eq!(listed_instance_count(&node).await, Err(Readiness::AwaitingClients));
+    assert_eq!(
+        listed_instance_count(&node).await,
+        Err(Readiness::AwaitingClients)
+    );
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(
         listed_instance_count(&node).await,
@@ -681,7 +706,8 @@ async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(8)).await;
-    let known = node.with_registry(|registry, _| registry.instance(&service_key(), &register_operation().endpoint));
+    let known =
+        node.with_registry(|registry, _| registry.instance(&service_key(), &register_operation().endpoint));
     assert!(known.is_some());
     let beat = || node.execute(instance_operation(OperationKind::Beat { full: None }));
     assert_eq!(beat(), OperationResult::UnknownBeat);
@@ -770,7 +796,8 @@ async fn disabled_expiry_keeps_instances_but_not_tombstones() {
     assert_eq!(records(), 2);
     tokio::time::sleep(Duration::from_secs(1_200)).await;
     assert_eq!(records(), 1);
-    let seen = node.with_registry(|registry, _| registry.instance(&service_key(), &register_operation().endpoint));
+    let seen =
+        node.with_registry(|registry, _| registry.instance(&service_key(), &register_operation().endpoint));
     assert!(seen.expect("it stays").healthy);
     running.abort();
 }

@@ -175,13 +175,19 @@ mod tests {
         );
         // The wall clock was set back.
         let left = TimestampWatermark::open(file.clone(), 5).unwrap();
-        assert_eq!((left.floor, left.expects_clients, left.downtime_ms), (1_100_000, true, 0));
+        assert_eq!(
+            (left.floor, left.expects_clients, left.downtime_ms),
+            (1_100_000, true, 0)
+        );
         assert_eq!(
             left.records_floor, 12,
             "what is reserved does not matter for records"
         );
         let left = TimestampWatermark::open(file, 2_000_000).unwrap();
-        assert_eq!(left.downtime_ms, 900_000, "it began at 1,100,000 by its own clock");
+        assert_eq!(
+            left.downtime_ms, 900_000,
+            "it began at 1,100,000 by its own clock"
+        );
     }
 
     #[test]

@@ -15,8 +15,8 @@ use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, R
 use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, RecordBody, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
-    Revision, Stamp,
+    BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
+    RecordKey, Revision, Stamp,
 };
 
 /// Error when decoding a frame.
@@ -34,7 +34,11 @@ pub enum WireError {
 pub fn encode_message(message: &Message) -> Bytes {
     use pb::distro::Message as Wire;
     let wire = match message {
-        Message::Hello { origin, known_revision, incomplete } => Wire::Hello(pb::Hello {
+        Message::Hello {
+            origin,
+            known_revision,
+            incomplete,
+        } => Wire::Hello(pb::Hello {
             origin: origin_to_wire(*origin),
             knows_origin: known_revision.and_then(|(origin, _)| origin_to_wire(origin)),
             knows_revision: known_revision.map(|(_, revision)| revision.0).unwrap_or_default(),
@@ -47,7 +51,11 @@ pub fn encode_message(message: &Message) -> Bytes {
             through: batch.through.0,
             services: deltas_to_wire(&batch.deltas),
         }),
-        Message::Ack { origin, known, resume } => Wire::Known(pb::Known {
+        Message::Ack {
+            origin,
+            known,
+            resume,
+        } => Wire::Known(pb::Known {
             origin: origin_to_wire(*origin),
             known: known.0,
             go_on: *resume,
@@ -336,7 +344,9 @@ fn delta_to_wire(delta: &Delta) -> pb::Delta {
             RecordBody::Live { instance, healthy } => {
                 pb::delta::Written::Live(instance_with_health_to_wire(instance, *healthy))
             }
-            RecordBody::Tombstone { keep_ms } => pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms }),
+            RecordBody::Tombstone { keep_ms } => {
+                pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms })
+            }
         }),
     }
 }
@@ -396,7 +406,9 @@ fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta)
         }
         Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
             if owner != Owner::Heartbeats {
-                return Err(WireError::InvalidValue("a tombstone must not be owned by a connection"));
+                return Err(WireError::InvalidValue(
+                    "a tombstone must not be owned by a connection",
+                ));
             }
             Some(RecordBody::Tombstone { keep_ms })
         }
@@ -493,7 +505,13 @@ fn operation_from_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, 
     }))
 }
 
-fn reply_to_wire(Reply { id: _, result, record }: &Reply) -> pb::Done {
+fn reply_to_wire(
+    Reply {
+        id: _,
+        result,
+        record,
+    }: &Reply,
+) -> pb::Done {
     use pb::Outcome as Wire;
     let (outcome, interval_ms) = match result {
         OperationResult::Success => (Wire::Yes, 0),

@@ -21,7 +21,8 @@ use tracing::debug;
 use super::coalescing_waker::CoalescingWaker;
 use super::connection_handle::{ConnectionCommand, ConnectionHandle, ConnectionStream};
 use super::{
-    ConnectionHandler, GrpcStatus, SERVER_STOPPING_STATUS, ListenerState, TLS_REQUIRED, TOO_MANY_CONNECTIONS, reject_with_status,
+    ConnectionHandler, GrpcStatus, ListenerState, SERVER_STOPPING_STATUS, TLS_REQUIRED, TOO_MANY_CONNECTIONS,
+    reject_with_status,
 };
 use crate::clock;
 use crate::cluster::{
@@ -196,7 +197,10 @@ impl ConnectionTask {
             }
         }
         if Arc::strong_count(&self.tasks) > self.server.limits.streams_max as usize {
-            self.server.metrics.rejected_requests.fetch_add(1, Ordering::Relaxed);
+            self.server
+                .metrics
+                .rejected_requests
+                .fetch_add(1, Ordering::Relaxed);
             let (_, mut respond) = exchange;
             respond.send_reset(h2::Reason::REFUSED_STREAM);
             return;
@@ -218,25 +222,36 @@ impl ConnectionTask {
             Err(exchange) if self.is_missing_tls && !self.is_peer => {
                 reject_with_status(exchange.1, TLS_REQUIRED);
                 if !self.draining {
-                    self.server.metrics.rejected_plaintext.fetch_add(1, Ordering::Relaxed);
+                    self.server
+                        .metrics
+                        .rejected_plaintext
+                        .fetch_add(1, Ordering::Relaxed);
                 }
                 let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
-                self.server.log_violation(self.connection.remote, "was rejected", &reason);
+                self.server
+                    .log_violation(self.connection.remote, "was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
                 reject_with_status(exchange.1, CERTIFICATE_REQUIRED);
                 if !self.draining {
-                    self.server.metrics.rejected_without_certificate.fetch_add(1, Ordering::Relaxed);
+                    self.server
+                        .metrics
+                        .rejected_without_certificate
+                        .fetch_add(1, Ordering::Relaxed);
                 }
-                let reason = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
-                self.server.log_violation(self.connection.remote, "was rejected", &reason);
+                let reason =
+                    "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
+                self.server
+                    .log_violation(self.connection.remote, "was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {
                 let guest = match &self.handler {
                     Some(guest) => guest,
-                    None => self.handler.insert(self.server.client_handler.clone().open(&self.connection)),
+                    None => self
+                        .handler
+                        .insert(self.server.client_handler.clone().open(&self.connection)),
                 };
                 let mut work = guest.clone().handle(*exchange);
                 if work.as_mut().poll(cx).is_pending() {

@@ -34,7 +34,9 @@ async fn peers_may_use_plaintext_when_clients_need_tls() {
     assert_eq!(request_grpc_status(&mut client, None).await, "7");
     let mut peer = server.connect_as_peer().await;
     let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
-    assert!(matches!(reply, CallReply::Refused(refused) if refused.reason == CallRejectionReason::Unavailable));
+    assert!(
+        matches!(reply, CallReply::Refused(refused) if refused.reason == CallRejectionReason::Unavailable)
+    );
 }
 
 #[tokio::test]
@@ -55,7 +57,9 @@ async fn only_peers_are_accepted_above_limit() {
     );
     let mut peer = server.connect_as_peer().await;
     let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
-    assert!(matches!(reply, CallReply::Refused(refused) if refused.reason == CallRejectionReason::Unavailable));
+    assert!(
+        matches!(reply, CallReply::Refused(refused) if refused.reason == CallRejectionReason::Unavailable)
+    );
     let mut turned_away = TcpStream::connect(server.address).await.unwrap();
     // The connection is closed without sending a byte; a reset is equivalent.
     assert_eq!(turned_away.read(&mut [0; 1]).await.unwrap_or(0), 0);

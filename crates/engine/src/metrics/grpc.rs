@@ -184,7 +184,11 @@ impl GrpcMetrics {
             (&self.rejected_plaintext, "clear_text"),
             (&self.rejected_without_certificate, "no_certificate"),
         ] {
-            page.add_integer(&names::GRPC_CONNECTIONS_REFUSED, &[("reason", reason)], load(count));
+            page.add_integer(
+                &names::GRPC_CONNECTIONS_REFUSED,
+                &[("reason", reason)],
+                load(count),
+            );
         }
         page.add_integer(&names::GRPC_ACCEPT_ERRORS, &[], load(&self.accept_errors));
         page.add_integer(&names::GRPC_OVERRUN, &[], load(&self.rejected_requests));

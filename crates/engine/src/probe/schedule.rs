@@ -157,7 +157,9 @@ impl IntervalBounds {
     }
 
     fn next_interval_ms(&self, normal_ms: u64, took_ms: u64) -> u64 {
-        let mixed = (normal_ms * self.smoothing_percent + took_ms.min(self.max_ms * 2) * (100 - self.smoothing_percent)) / 100;
+        let mixed = (normal_ms * self.smoothing_percent
+            + took_ms.min(self.max_ms * 2) * (100 - self.smoothing_percent))
+            / 100;
         mixed.clamp(self.min_ms, self.max_ms)
     }
 }
@@ -338,7 +340,9 @@ impl ProbeSchedule {
         let (well, took_ms) = match found {
             ProbeResult::Healthy { took_ms } => (true, took_ms),
             ProbeResult::TransientFailure(_) => (false, checked.average_response_ms * 2),
-            ProbeResult::DefiniteFailure(_) | ProbeResult::Forbidden | ProbeResult::Skipped => (false, bounds.max_ms),
+            ProbeResult::DefiniteFailure(_) | ProbeResult::Forbidden | ProbeResult::Skipped => {
+                (false, bounds.max_ms)
+            }
         };
         checked.record(now_ms, found);
         checked.average_response_ms = bounds.next_interval_ms(checked.average_response_ms, took_ms);
@@ -350,7 +354,8 @@ impl ProbeSchedule {
         } else {
             checked.consecutive_results = (well, 1);
         }
-        let sure = checked.consecutive_results.1 >= HEALTH_CHANGE_THRESHOLD || matches!(found, ProbeResult::DefiniteFailure(_));
+        let sure = checked.consecutive_results.1 >= HEALTH_CHANGE_THRESHOLD
+            || matches!(found, ProbeResult::DefiniteFailure(_));
         let is_change = sure && asked && checked.healthy != well;
         let at_ms = now_ms + checked.average_response_ms;
         self.schedule_check(at_ms, probe.instance.clone());
@@ -538,7 +543,10 @@ mod tests {
         plan.apply_change(0, &cluster_change("{\"type\":\"NONE\"}", None));
         plan.apply_change(0, &instance_change(1, Some(true)));
         assert_eq!(plan.next_due_ms(), None, "somebody tells");
-        plan.apply_change(0, &cluster_change("{\"type\":\"HTTP\",\"path\":\"/up\"}", Some(99)));
+        plan.apply_change(
+            0,
+            &cluster_change("{\"type\":\"HTTP\",\"path\":\"/up\"}", Some(99)),
+        );
         let (at_ms, probe) = take_next_check(&mut plan);
         assert_eq!(probe.port, 99);
         assert!(matches!(&*probe.checker, Checker::Http(check) if &*check.path == "/up"));

@@ -44,7 +44,11 @@ fn cluster_change(checker: &str) -> ReplicatedNamingValue {
 type HealthReports = mpsc::Receiver<(u16, bool)>;
 
 /// Starts health checks whose reports are applied to the schedule, as the log would apply them.
-fn start_probes(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc<ProbeRunner>, HealthReports) {
+fn start_probes(
+    allowed: AllowedChecks,
+    networks: &[&str],
+    shutdown: &Shutdown,
+) -> (Arc<ProbeRunner>, HealthReports) {
     let (sender, reported) = mpsc::channel(1_000);
     let probes: Arc<Mutex<Option<Arc<ProbeRunner>>>> = Arc::default();
     let log = Arc::clone(&probes);

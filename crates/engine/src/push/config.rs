@@ -15,7 +15,7 @@ use super::watch::Watch;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::ConfigPushMetrics;
-use domain::config::{ClientConfigVersion, ClientLabels, GrayRule, ConfigVersionMd5s};
+use domain::config::{ClientConfigVersion, ClientLabels, ConfigVersionMd5s, GrayRule};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
@@ -84,9 +84,9 @@ impl PendingConfigChange {
         match self.single_change.as_deref() {
             None => true,
             Some((before, after)) if before.grays.is_empty() && after.grays.is_empty() => true,
-            Some((before, after)) => {
-                watcher.with_client_properties(|client| before.md5_for_client(client) != after.md5_for_client(client))
-            }
+            Some((before, after)) => watcher.with_client_properties(|client| {
+                before.md5_for_client(client) != after.md5_for_client(client)
+            }),
         }
     }
 }
@@ -136,8 +136,9 @@ impl ConfigPush {
                 | Event::FeatureLevelRaised { .. } => {}
             }
         }
-        let anything =
-            !shared.due.is_empty() || shared.reloaded.is_some() || self.last_change_sequence.receiver_count() > 0;
+        let anything = !shared.due.is_empty()
+            || shared.reloaded.is_some()
+            || self.last_change_sequence.receiver_count() > 0;
         drop(shared);
         if anything {
             self.changed.notify_one();
@@ -373,7 +374,11 @@ impl ConfigPush {
     pub fn watch_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
-        (listeners.watcher_count(), listeners.key_count(), listeners.watch_count())
+        (
+            listeners.watcher_count(),
+            listeners.key_count(),
+            listeners.watch_count(),
+        )
     }
 
     /// A poisoned lock is ignored: only failed assertions can panic while it is held.
@@ -396,8 +401,8 @@ mod tests {
 
     use raft::Index;
 
-    use super::super::listeners::Slot;
     use super::super::dirty_marks::ItemSelection;
+    use super::super::listeners::Slot;
     use super::*;
     use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
     use domain::model::{Md5, NamespaceId};
@@ -513,7 +518,9 @@ mod tests {
         let push = ConfigPush::new(Arc::default());
         let add = |watch: &mut Watch, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
-            watch.add(&mut config_key(&name), ClientConfigVersion::Absent).is_ok()
+            watch
+                .add(&mut config_key(&name), ClientConfigVersion::Absent)
+                .is_ok()
         };
         let mut greedy: Vec<_> = (0..6)
             .map(|_| push.register_client("", "1", None, None))

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
-use super::listeners::Slot;
 use super::dirty_marks::{DirtyMarks, MarkedItems};
+use super::listeners::Slot;
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};

@@ -264,7 +264,10 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         let all = key.map_or(&[][..], |key| &key.watches);
         let end = below.min(all.len());
         let begin = end.saturating_sub(max);
-        (all[begin..end].iter().map(|back| self.resolve_back_ref(*back)), begin)
+        (
+            all[begin..end].iter().map(|back| self.resolve_back_ref(*back)),
+            begin,
+        )
     }
 
     /// The data of a watch.
@@ -372,7 +375,11 @@ mod tests {
             Slot(1)
         );
         assert_eq!(
-            (listeners.key_count(), listeners.watch_count(), listeners.watcher_count()),
+            (
+                listeners.key_count(),
+                listeners.watch_count(),
+                listeners.watcher_count()
+            ),
             (2, 3, 2)
         );
         assert_eq!(listeners.remove_watcher(a), Some("a"));
@@ -384,7 +391,11 @@ mod tests {
         );
         assert_eq!(listeners.remove_watcher(b), Some("b"));
         assert_eq!(
-            (listeners.key_count(), listeners.watch_count(), listeners.charged_bytes()),
+            (
+                listeners.key_count(),
+                listeners.watch_count(),
+                listeners.charged_bytes()
+            ),
             (0, 0, 0)
         );
     }

@@ -13,9 +13,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::config::{WATCHES_PER_LOCK, yield_periodically};
+use super::dirty_marks::DirtyMarks;
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
-use super::dirty_marks::DirtyMarks;
 use super::pacing::{PushPacer, coalescing_window};
 use crate::capacity::Capacity;
 use crate::clock;
@@ -235,7 +235,11 @@ impl NamingPush {
     pub fn subscription_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
-        (listeners.watcher_count(), listeners.key_count(), listeners.watch_count())
+        (
+            listeners.watcher_count(),
+            listeners.key_count(),
+            listeners.watch_count(),
+        )
     }
 
     /// A poisoned lock is ignored: only failed assertions can panic while it is held.

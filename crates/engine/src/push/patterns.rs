@@ -439,7 +439,11 @@ mod tests {
         let started = index.begin_search(text).expect("nobody has looked");
         index.record_change(&config_key("", "g", "new"), true);
         index.record_change(&config_key("", "g", "old"), false);
-        index.finish_search(text, started, vec![config_key("", "g", "old"), config_key("", "g", "same")]);
+        index.finish_search(
+            text,
+            started,
+            vec![config_key("", "g", "old"), config_key("", "g", "same")],
+        );
         assert_eq!(matched_names(&index, text), ["new", "same"]);
     }
 

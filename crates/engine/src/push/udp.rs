@@ -73,7 +73,10 @@ impl UdpPush {
         if self.count.load(Ordering::Acquire) == 0 || seeded::is_enabled(Bug::NeverNotified) {
             return;
         }
-        let mut noted = self.changed_services.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut noted = self
+            .changed_services
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         for event in events {
             if let RegistryEvent::Changed { service, .. } = event {
                 noted.insert(service.clone());
@@ -140,7 +143,12 @@ impl UdpPush {
     /// Takes at most `limit` notifications to send, and the number of datagrams whose acknowledgement did not arrive in
     /// time.
     pub fn take_due(&self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
-        let noted = std::mem::take(&mut *self.changed_services.lock().unwrap_or_else(PoisonError::into_inner));
+        let noted = std::mem::take(
+            &mut *self
+                .changed_services
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        );
         let mut subscribers = self.lock();
         for service in noted {
             subscribers.mark_service_changed(now, &service);
@@ -396,7 +404,12 @@ mod tests {
     }
 
     fn subscribe(push: &UdpPush, now: Instant, name: &str, port: u16) {
-        assert!(push.subscribe(now, &service_key(name), udp_target(port), UdpClientInfo::default()));
+        assert!(push.subscribe(
+            now,
+            &service_key(name),
+            udp_target(port),
+            UdpClientInfo::default()
+        ));
     }
 
     #[tokio::test(start_paused = true)]
@@ -438,7 +451,10 @@ mod tests {
         let (again, _) = push.take_due(second, 10);
         assert_eq!(again, due);
         push.record_sent(second, &again[0], 2);
-        assert!(push.on_ack(second, udp_target(1).address, 1).is_none(), "too late");
+        assert!(
+            push.on_ack(second, udp_target(1).address, 1).is_none(),
+            "too late"
+        );
         subscribe(&push, second, "s", 1);
         let (none, given_up) = push.take_due(second + ACK_TIMEOUT, 10);
         assert_eq!((none, given_up), (vec![], 1));
@@ -479,7 +495,12 @@ mod tests {
         for port in 0..SUBSCRIPTIONS_PER_ADDRESS_MAX as u16 {
             subscribe(&push, now, "s", port);
         }
-        let one_more = push.subscribe(now, &service_key("s"), udp_target(60_000), UdpClientInfo::default());
+        let one_more = push.subscribe(
+            now,
+            &service_key("s"),
+            udp_target(60_000),
+            UdpClientInfo::default(),
+        );
         assert!(!one_more);
         let other = UdpTarget {
             address: SocketAddr::from(([10, 0, 0, 2], 1)),

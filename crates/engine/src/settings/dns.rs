@@ -26,7 +26,9 @@ pub struct Dns {
 /// Reads the DNS settings; `None` if there is no DNS port.
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     let port = sources.read_or_default("RNACOS_DNS_PORT", value::parse_port, || 0);
-    let host = sources.read_or_default("RNACOS_DNS_HOST", value::parse_ip_address, || IpAddr::V4(Ipv4Addr::LOCALHOST));
+    let host = sources.read_or_default("RNACOS_DNS_HOST", value::parse_ip_address, || {
+        IpAddr::V4(Ipv4Addr::LOCALHOST)
+    });
     let namespaces = sources.read_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
     let ttl_s = sources.read_or_default(
         "RNACOS_DNS_TTL",

@@ -180,7 +180,8 @@ impl StoredSecret {
             StoredSecret::Text(secret) => return Ok(secret.clone()),
             StoredSecret::File(path) => path,
         };
-        let wrong = |reason: &dyn std::fmt::Display| io::Error::other(format!("{}: {reason}", path.display()));
+        let wrong =
+            |reason: &dyn std::fmt::Display| io::Error::other(format!("{}: {reason}", path.display()));
         let bytes = read_file(path).map_err(|error| wrong(&error))?;
         let text = String::from_utf8(bytes).map_err(|_| wrong(&"the file is not valid UTF-8"))?;
         let text = text.trim_end_matches(['\r', '\n']);

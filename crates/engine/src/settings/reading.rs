@@ -27,7 +27,8 @@ const CONSOLE_PORT_OFFSET: u16 = 2_000;
 impl Settings {
     /// Reads all settings. Errors are collected in `sources`; the result is only valid if there are none.
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
-        let memory_bytes = sources.read_or_default("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
+        let memory_bytes =
+            sources.read_or_default("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
         let network = read_network_settings(sources, memory_bytes);
         let storage = read_storage_settings(sources);
         let cluster = read_cluster_settings(sources, &network);
@@ -91,14 +92,16 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     let (http_port, grpc_port) = read_ports(sources);
     let grpc_tls = read_certificate_paths(sources, ["RNACOS_GRPC_TLS_CERT_FILE", "RNACOS_GRPC_TLS_KEY_FILE"]);
     let http_tls = read_certificate_paths(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
-    let grpc_tls_required = sources.read_or_default("RNACOS_GRPC_TLS_REQUIRED", value::parse_boolean, || false);
+    let grpc_tls_required =
+        sources.read_or_default("RNACOS_GRPC_TLS_REQUIRED", value::parse_boolean, || false);
     if grpc_tls_required && grpc_tls.is_none() {
         sources.report_error(
             "RNACOS_GRPC_TLS_REQUIRED",
             "TLS requires a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
-    let http_tls_required = sources.read_or_default("RNACOS_HTTP_TLS_REQUIRED", value::parse_boolean, || false);
+    let http_tls_required =
+        sources.read_or_default("RNACOS_HTTP_TLS_REQUIRED", value::parse_boolean, || false);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
         sources.report_error(
             "RNACOS_HTTP_TLS_REQUIRED",
@@ -119,7 +122,9 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     } else {
         http_port.checked_add(CONSOLE_PORT_OFFSET)
     };
-    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value::parse_port, || default.unwrap_or(0));
+    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value::parse_port, || {
+        default.unwrap_or(0)
+    });
     let console_host = sources.read_or_default("RNACOS_CONSOLE_HOST", value::parse_ip_address, || host);
     Network {
         host,
@@ -133,9 +138,11 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
             value::parse_count,
             default_connection_limit,
         ),
-        grpc_connections_max: sources.read_or_default("RNACOS_GRPC_CONNECTIONS_MAX", value::parse_count, || {
-            capacity::connections_max_for_memory(memory_bytes)
-        }),
+        grpc_connections_max: sources.read_or_default(
+            "RNACOS_GRPC_CONNECTIONS_MAX",
+            value::parse_count,
+            || capacity::connections_max_for_memory(memory_bytes),
+        ),
         compress: sources.read_or_default("RNACOS_COMPRESS", value::parse_boolean, || true),
         trusted_proxies: sources
             .read_optional("RNACOS_TRUSTED_PROXIES", value::parse_networks)
@@ -308,7 +315,8 @@ fn read_config_settings(sources: &mut Sources) -> Config {
         let consistency = Consistency::parse(&text.to_ascii_lowercase());
         consistency.ok_or_else(|| "expected local or linearizable".to_owned())
     };
-    let content_bytes_max = sources.read_or_default("RNACOS_CONFIG_MAX_CONTENT", content, || CONTENT_BYTES_MAX);
+    let content_bytes_max =
+        sources.read_or_default("RNACOS_CONFIG_MAX_CONTENT", content, || CONTENT_BYTES_MAX);
     let history_max = sources.read_or_default("RNACOS_CONFIG_HISTORY_MAX", history, || 100);
     Config {
         content_bytes_max: usize::try_from(content_bytes_max).unwrap_or(usize::MAX),
@@ -356,8 +364,16 @@ fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Oper
         _ => Err("expected text or json".to_owned()),
     };
     Operation {
-        write_timeout: Duration::from_millis(sources.read_or_default("RNACOS_WRITE_TIMEOUT_MS", timeout, || 2_500)),
-        shutdown_timeout: Duration::from_secs(sources.read_or_default("RNACOS_SHUTDOWN_TIMEOUT_SECOND", stop, || 10)),
+        write_timeout: Duration::from_millis(sources.read_or_default(
+            "RNACOS_WRITE_TIMEOUT_MS",
+            timeout,
+            || 2_500,
+        )),
+        shutdown_timeout: Duration::from_secs(sources.read_or_default(
+            "RNACOS_SHUTDOWN_TIMEOUT_SECOND",
+            stop,
+            || 10,
+        )),
         memory_bytes,
         metrics: sources.read_or_default("RNACOS_ENABLE_METRICS", value::parse_boolean, || true),
         webhook_networks: sources

@@ -206,7 +206,8 @@ impl Sources {
         } else {
             text.clone()
         };
-        self.effective_values.push((name.to_owned(), shown.clone(), source.clone()));
+        self.effective_values
+            .push((name.to_owned(), shown.clone(), source.clone()));
         let parsed = parse(&text).or_else(|expected| {
             let earlier = self
                 .legacy_quoted_value(name)
@@ -318,7 +319,10 @@ impl Sources {
     /// from parsing the file.
     pub fn warnings(&self) -> Vec<String> {
         let path = self.path.display();
-        let remarks = self.file_warnings.iter().map(|remark| format!("{path}, {remark}"));
+        let remarks = self
+            .file_warnings
+            .iter()
+            .map(|remark| format!("{path}, {remark}"));
         let literal = SETTINGS
             .iter()
             .filter(|setting| !setting.secret)

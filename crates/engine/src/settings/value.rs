@@ -303,7 +303,10 @@ mod tests {
 
     #[test]
     fn port_ranges_and_networks_are_parsed() {
-        assert_eq!(parse_port_ranges("80, 8000-8999"), Ok(vec![80..=80, 8_000..=8_999]));
+        assert_eq!(
+            parse_port_ranges("80, 8000-8999"),
+            Ok(vec![80..=80, 8_000..=8_999])
+        );
         for bad in ["", "0", "80-", "90-80", "65536", "a", "1-2-3", "80,"] {
             assert!(parse_port_ranges(bad).is_err(), "{bad}");
         }

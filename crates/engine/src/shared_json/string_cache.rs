@@ -171,6 +171,10 @@ mod tests {
             kept.find(&vec![0; 10 << 20].into());
             assert!(kept.bytes <= CACHE_BYTES_MAX);
         }
-        assert!(kept.entries.values().any(|text| Arc::ptr_eq(&text.json, &awaited)));
+        assert!(
+            kept.entries
+                .values()
+                .any(|text| Arc::ptr_eq(&text.json, &awaited))
+        );
     }
 }

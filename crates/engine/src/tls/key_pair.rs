@@ -166,8 +166,9 @@ impl ClientCaBundle {
         let (file, pem) = &contents;
         let ders = parse_certificates(file, pem)?;
         let shown = ders.iter().map(Certificate::from_der).collect();
-        let unusable =
-            |reason: String| invalid_content_error(file, format!("contains no valid CA certificate: {reason}"));
+        let unusable = |reason: String| {
+            invalid_content_error(file, format!("contains no valid CA certificate: {reason}"))
+        };
         let mut roots = RootCertStore::empty();
         for der in ders {
             roots.add(der).map_err(|error| unusable(error.to_string()))?;
@@ -209,7 +210,8 @@ fn invalid_content_error(path: &Path, problem: impl Into<String>) -> TlsError {
 /// Parses all certificates of a PEM file. Fails if there are none.
 fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.map_err(|error| invalid_content_error(path, format!("is not a valid PEM file: {error}")))?;
+    let found =
+        found.map_err(|error| invalid_content_error(path, format!("is not a valid PEM file: {error}")))?;
     if found.is_empty() {
         return Err(invalid_content_error(
             path,

@@ -55,7 +55,10 @@ pub struct Connector {
 
 impl Connector {
     /// Creates the connector for a node. `certificate` is the certificate of its gRPC port.
-    pub fn for_node(settings: &PeerTls, certificate: Option<Arc<Reloadable<CertificateKeyPair>>>) -> Connector {
+    pub fn for_node(
+        settings: &PeerTls,
+        certificate: Option<Arc<Reloadable<CertificateKeyPair>>>,
+    ) -> Connector {
         Connector {
             required: settings.required,
             certificate,

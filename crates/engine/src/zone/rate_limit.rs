@@ -46,7 +46,10 @@ impl AddressRateLimits {
         answer_bytes: usize,
     ) -> bool {
         let excess = answer_bytes.saturating_sub(FREE_AMPLIFICATION_FACTOR * question_bytes);
-        excess == 0 || self.bytes.take(RESPONSE_BYTES_RATE, now_ms, requester, excess as u64)
+        excess == 0
+            || self
+                .bytes
+                .take(RESPONSE_BYTES_RATE, now_ms, requester, excess as u64)
     }
 }
 

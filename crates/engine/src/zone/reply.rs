@@ -262,7 +262,10 @@ impl<'a> Reply<'a> {
     }
 
     fn write_name_pointer(&mut self, offset: usize) {
-        assert!(offset < POINTER_OFFSET_LIMIT, "a DNS compression pointer must fit in 14 bits");
+        assert!(
+            offset < POINTER_OFFSET_LIMIT,
+            "a DNS compression pointer must fit in 14 bits"
+        );
         self.bytes.extend((0xC000 | offset as u16).to_be_bytes());
     }
 }

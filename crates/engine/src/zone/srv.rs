@@ -73,7 +73,9 @@ impl SrvSelectionBuffers {
         self.addresses.clear();
         let (mut room_bytes, mut end, mut near) = (reply.remaining_bytes(), reply.offset(), 0);
         for target_index in ring_indexes_for_client(requester, targets) {
-            let Some(target) = targets.get(target_index) else { break };
+            let Some(target) = targets.get(target_index) else {
+                break;
+            };
             let record_bytes = RECORD_BYTES + 6 + host_name_size(zone, &target.host);
             end += record_bytes;
             let is_near = end <= POINTER_OFFSET_LIMIT;

@@ -68,7 +68,10 @@ impl TestZone {
         let outcome = self
             .zone
             .answer(message, requester, transport, &mut self.scratch, look_up);
-        assert_eq!(outcome == Outcome::Malformed, self.scratch.last_response().is_empty());
+        assert_eq!(
+            outcome == Outcome::Malformed,
+            self.scratch.last_response().is_empty()
+        );
         (outcome != Outcome::Malformed).then(|| Message::from_vec(self.scratch.last_response()).unwrap())
     }
 

@@ -13,7 +13,7 @@ use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
 
 use super::connection::{
-    Connection, ENTRY_NOT_FOUND_CODES, Entry, NO_ATTRIBUTES, OBJECT_GUID, LdapCallResult, describe_error,
+    Connection, ENTRY_NOT_FOUND_CODES, Entry, LdapCallResult, NO_ATTRIBUTES, OBJECT_GUID, describe_error,
     describe_result,
 };
 use super::dn::{Dn, domain_components};
@@ -235,7 +235,11 @@ fn exposes_member_of(entry: &Entry) -> bool {
 }
 
 /// The DNs of all matching entries, however many there are.
-async fn search_entry_names(connection: &mut Connection, base: &str, filter: &str) -> LdapCallResult<Vec<String>> {
+async fn search_entry_names(
+    connection: &mut Connection,
+    base: &str,
+    filter: &str,
+) -> LdapCallResult<Vec<String>> {
     let attributes = vec![NO_ATTRIBUTES];
     let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> = vec![
         Box::new(EntriesOnly::new()),

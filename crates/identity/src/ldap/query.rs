@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
-    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, NO_ATTRIBUTES, OBJECT_GUID, LdapCallResult,
+    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, LdapCallResult, NO_ATTRIBUTES, OBJECT_GUID,
     describe_error, describe_result,
 };
 use super::groups::{ConfiguredGroups, MEMBER_OF};
@@ -142,15 +142,21 @@ impl LdapClient {
         let response = query
             .await
             .unwrap_or_else(|_| Err("malformed response".to_owned()));
-        response.map_err(|reason| match question.has_reached_entry.load(Ordering::Relaxed) {
-            true => LdapQueryError::UserSpecific(reason),
-            false => LdapQueryError::Unavailable(reason),
-        })
+        response.map_err(
+            |reason| match question.has_reached_entry.load(Ordering::Relaxed) {
+                true => LdapQueryError::UserSpecific(reason),
+                false => LdapQueryError::Unavailable(reason),
+            },
+        )
     }
 
     /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
     /// parallel.
-    async fn query_servers(&self, question: &LoginQuery, deadline: Instant) -> LdapCallResult<LdapQueryResult> {
+    async fn query_servers(
+        &self,
+        question: &LoginQuery,
+        deadline: Instant,
+    ) -> LdapCallResult<LdapQueryResult> {
         let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
         servers.rotate_left(self.preferred_server.load(Ordering::Relaxed));
         let shares = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);

@@ -146,7 +146,8 @@ async fn empty_password_is_rejected() {
 async fn filter_and_dn_metacharacters_are_escaped() {
     let odd = "a*(b)\\,+李";
     let directory =
-        MockDirectory::start_with_entries(&[user_entry(odd, "1", &["ops"]), user_entry("bob", "2", &[])]).await;
+        MockDirectory::start_with_entries(&[user_entry(odd, "1", &["ops"]), user_entry("bob", "2", &[])])
+            .await;
     let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, odd, "password of 1").await;
     assert_eq!(verdict, LdapOutcome::Authenticated("1".into()));
@@ -172,7 +173,8 @@ async fn filter_and_dn_metacharacters_are_escaped() {
 #[tokio::test]
 async fn name_must_match_exactly_one_entry() {
     let directory =
-        MockDirectory::start_with_entries(&[user_entry("ann", "1", &[]), user_entry("Ann", "2", &["ops"])]).await;
+        MockDirectory::start_with_entries(&[user_entry("ann", "1", &[]), user_entry("Ann", "2", &["ops"])])
+            .await;
     let found = test_authenticator(&directory, &[]);
     for id in ["1", "2"] {
         let password = format!("password of {id}");
@@ -259,7 +261,11 @@ async fn cached_users_log_in_during_outage() {
         try_login(&logins, "bob", "password of 2").await,
         (LdapOutcome::Unavailable, None)
     );
-    assert!(logins.unavailability_reason().is_some_and(|why| !why.contains("password")));
+    assert!(
+        logins
+            .unavailability_reason()
+            .is_some_and(|why| !why.contains("password"))
+    );
     tokio::time::pause();
     tokio::time::advance(Duration::from_hours(11)).await;
     assert_eq!(
@@ -369,10 +375,19 @@ async fn failing_entry_does_not_block_other_logins() {
         try_login(&logins, "no-id", "password of no-id").await.0,
         LdapOutcome::Refused
     );
-    assert_eq!(try_login(&logins, "broken", "any").await.0, LdapOutcome::Unavailable);
+    assert_eq!(
+        try_login(&logins, "broken", "any").await.0,
+        LdapOutcome::Unavailable
+    );
     let asked = directory.request_counts();
-    assert_eq!(try_login(&logins, "Broken", "any").await.0, LdapOutcome::Unavailable);
-    assert_eq!((directory.request_counts(), logins.unavailability_reason()), (asked, None));
+    assert_eq!(
+        try_login(&logins, "Broken", "any").await.0,
+        LdapOutcome::Unavailable
+    );
+    assert_eq!(
+        (directory.request_counts(), logins.unavailability_reason()),
+        (asked, None)
+    );
     for (typed, name) in [("batch", "batch"), ("ann", "ann@example.com")] {
         let (_, login) = try_login(&logins, typed, &format!("password of {typed}")).await;
         assert_eq!(&*login.expect("a login").user, name);
@@ -444,5 +459,8 @@ async fn missing_base_is_not_reported_as_wrong_password() {
         LdapOutcome::Unavailable
     );
     let reason = logins.unavailability_reason().expect("a reason");
-    assert!(reason.contains("RNACOS_LDAP_USER_BASE_DN is ou=users"), "{reason}");
+    assert!(
+        reason.contains("RNACOS_LDAP_USER_BASE_DN is ou=users"),
+        "{reason}"
+    );
 }

@@ -91,7 +91,10 @@ impl<T> CachedDocument<T> {
     ///
     /// # Cancel safety
     /// Same as [`CachedDocument::get`].
-    pub(super) async fn get_fresh(&self, ask: impl AsyncFnOnce() -> ProviderResult<T>) -> ProviderResult<Arc<T>> {
+    pub(super) async fn get_fresh(
+        &self,
+        ask: impl AsyncFnOnce() -> ProviderResult<T>,
+    ) -> ProviderResult<Arc<T>> {
         let started = clock::now();
         let _turn = self.fetch_lock.lock().await;
         // The previous lock holder may have fetched the value in the meantime.

@@ -174,7 +174,10 @@ mod tests {
             // Two slashes in a URL fragment do not cause a redirect.
             assert!(page == "/" || page == "//evil.example", "{foreign}: {page}");
         }
-        assert_eq!(LoginFlow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).return_page(), "/");
+        assert_eq!(
+            LoginFlow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).return_page(),
+            "/"
+        );
     }
 
     #[test]

@@ -164,9 +164,13 @@ impl PublicKey {
     fn verify_signature(&self, token: &Jwt<'_>) -> bool {
         let (algorithm, text) = (&token.header.alg, token.signed);
         let result = match (self, SignatureScheme::from_algorithm(algorithm)) {
-            (PublicKey::Rsa { components, algorithm: only }, Some(SignatureScheme::Rsa(parameters)))
-                if only.as_ref().is_none_or(|only| only == algorithm) =>
-            {
+            (
+                PublicKey::Rsa {
+                    components,
+                    algorithm: only,
+                },
+                Some(SignatureScheme::Rsa(parameters)),
+            ) if only.as_ref().is_none_or(|only| only == algorithm) => {
                 components.verify(parameters, text, &token.signature)
             }
             (PublicKey::Ecdsa { curve, point }, Some(SignatureScheme::Ecdsa(wanted, parameters)))

@@ -72,9 +72,7 @@ impl Provider {
     /// The provider's metadata. For plain OAuth 2, it is built from the settings.
     pub(super) async fn cached_metadata(&self) -> ProviderResult<Arc<ProviderMetadata>> {
         match &self.settings {
-            settings::Provider::Issuer(issuer) => {
-                self.metadata.get(|_| true, || self.discover(issuer)).await
-            }
+            settings::Provider::Issuer(issuer) => self.metadata.get(|_| true, || self.discover(issuer)).await,
             settings => Ok(Arc::new(ProviderMetadata::from_settings(settings))),
         }
     }

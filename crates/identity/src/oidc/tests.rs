@@ -191,7 +191,8 @@ async fn id_token_is_bound_to_its_login() {
         let arrival = complete_login(&provider, &logins, &logins).await;
         assert_eq!(arrival, Err(OidcError::Invalid), "{wrong}");
     }
-    provider.set_claims(json!({"iat": support::mock_oidc::unix_time_secs() + 30, "email": "ann@example.com"}));
+    provider
+        .set_claims(json!({"iat": support::mock_oidc::unix_time_secs() + 30, "email": "ann@example.com"}));
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(&*arrival.login.user, "ann@example.com", "clocks may differ");
 }
@@ -449,5 +450,8 @@ async fn proxy_is_used_unless_failing_or_bypassed() {
     assert_eq!(is_proxied(Some("127.0.0.0/8")).await, Ok(false));
     proxy.override_response(&path, 502, json!({}));
     assert_eq!(is_proxied(None).await, Ok(false));
-    assert_eq!(is_proxied(Some("other.example")).await, Err(OidcError::Unavailable));
+    assert_eq!(
+        is_proxied(Some("other.example")).await,
+        Err(OidcError::Unavailable)
+    );
 }

@@ -118,7 +118,8 @@ impl Transport {
 async fn send_on_route(route: Route, request: Request<Bytes>) -> ProviderResult<(u16, Bytes)> {
     let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
     let response = timeout(REQUEST_TIMEOUT, client.send_and_read(request)).await;
-    let response = response.map_err(|_| format!("request timed out after {} s", REQUEST_TIMEOUT.as_secs()))?;
+    let response =
+        response.map_err(|_| format!("request timed out after {} s", REQUEST_TIMEOUT.as_secs()))?;
     let response = response.map_err(|error| error.to_string())?;
     Ok((response.status().as_u16(), response.into_body()))
 }

@@ -2,7 +2,7 @@
 
 use client::{ClientError, is_cipher_data_id};
 
-use super::{SourceProduct, ServerReader};
+use super::{ServerReader, SourceProduct};
 use crate::item::{self, Config, GrayVersionItem, Item, Name, Rule, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::skipped;
@@ -95,8 +95,11 @@ impl ServerReader<'_> {
         }
         match self.client.list_gray_versions(name.key()).await {
             Err(ClientError::Refused(reason)) => {
-                self.emit(SkippedItem::failure_event(format!("variant beta of {name}"), reason))
-                    .await?;
+                self.emit(SkippedItem::failure_event(
+                    format!("variant beta of {name}"),
+                    reason,
+                ))
+                .await?;
                 Ok(None)
             }
             read => Ok(Some(read?)),

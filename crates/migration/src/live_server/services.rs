@@ -6,7 +6,7 @@ use client::{ClientError, Instance, ServiceSettings};
 use domain::model::address;
 use serde_json::Value;
 
-use super::{SourceProduct, ServerReader};
+use super::{ServerReader, SourceProduct};
 use crate::item::{self, Item, Name, Service, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::{Result, SourceError};

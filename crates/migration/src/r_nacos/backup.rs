@@ -27,7 +27,10 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     let mut streamed = match transport.stream(BACKUP_ROUTE_PATH, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(response) => {
-            let reason = format!("failed to download a backup from r-nacos: {}", response.body_text());
+            let reason = format!(
+                "failed to download a backup from r-nacos: {}",
+                response.body_text()
+            );
             return Err(ClientError::Refused(reason));
         }
     };

@@ -55,7 +55,8 @@ pub(super) fn read_tarball(mut file: impl BufRead, each: ItemCallback<'_>) -> Re
             .open(dir.path().join(name));
         let mut target = match target {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                let reason = "the archive contains multiple data directories; extract it and import one of them";
+                let reason =
+                    "the archive contains multiple data directories; extract it and import one of them";
                 return Err(SourceError::Unreadable(reason.to_owned()));
             }
             target => target.map_err(broken)?,

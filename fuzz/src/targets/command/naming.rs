@@ -83,7 +83,9 @@ pub(super) fn numbers_are_valid(command: &Command) -> bool {
     match command {
         Command::Naming(NamingCommand::InstancePut { persistent, .. }) => weight(persistent.instance.weight),
         Command::Naming(NamingCommand::ServiceCreate { settings, .. })
-        | Command::Naming(NamingCommand::ServicePut { settings, .. }) => settings.protect_threshold.is_finite(),
+        | Command::Naming(NamingCommand::ServicePut { settings, .. }) => {
+            settings.protect_threshold.is_finite()
+        }
         Command::Naming(NamingCommand::OverridePut { patch, .. }) => patch.weight.is_none_or(weight),
         _ => true,
     }
@@ -110,7 +112,13 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
         }),
         2 => Command::Naming(NamingCommand::Health(
             (0..input.number_below(4))
-                .map(|_| (arbitrary_service_key(input), arbitrary_endpoint(input), input.read_bool()))
+                .map(|_| {
+                    (
+                        arbitrary_service_key(input),
+                        arbitrary_endpoint(input),
+                        input.read_bool(),
+                    )
+                })
                 .collect(),
         )),
         3 => Command::Naming(NamingCommand::ServiceCreate {
@@ -135,7 +143,9 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
         }),
         7 => Command::Naming(NamingCommand::OverridePut {
             service: arbitrary_service_key(input),
-            endpoints: (0..input.number_below(4)).map(|_| arbitrary_endpoint(input)).collect(),
+            endpoints: (0..input.number_below(4))
+                .map(|_| arbitrary_endpoint(input))
+                .collect(),
             patch: OverridePatch {
                 weight: input.read_bool().then(|| arbitrary_weight(input)),
                 enabled: input.read_bool().then(|| input.read_bool()),

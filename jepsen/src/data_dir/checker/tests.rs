@@ -76,7 +76,10 @@ fn wrong_response_panic_crash_and_hang_are_rejected() {
             "exited with code 0 instead of running",
         ),
         (ending(ProcessOutcome::IgnoredSigterm), "hangs"),
-        (ending(ProcessOutcome::Running), "neither serves requests nor exits"),
+        (
+            ending(ProcessOutcome::Running),
+            "neither serves requests nor exits",
+        ),
     ];
     for (start, reason) in wrong {
         for case in [

@@ -120,7 +120,8 @@ fn valid_registration_is_checked_and_passes() {
 #[test]
 fn instance_vanishing_from_list_is_loss() {
     let lost = |created: RecordBuilder| {
-        created.with_registration(1, ClientProtocol::Http, 1000)
+        created
+            .with_registration(1, ClientProtocol::Http, 1000)
             .with_heartbeats(1, 2000, 20_000)
             .with_lists(1, Some(1), 1100, 4000)
             .with_lists(1, None, 4000, 4100)
@@ -243,7 +244,8 @@ fn instance_must_stay_listed_if_its_node_died() {
 #[test]
 fn reappearing_deregistered_instance_is_violation() {
     let ghost = |created: RecordBuilder| {
-        created.with_registration(1, ClientProtocol::Http, 1000)
+        created
+            .with_registration(1, ClientProtocol::Http, 1000)
             .with_registration_end(1, EndReason::Deregistered, 2000)
             .with_outage(Outage::Cut(0, 2), 1900, 60_000)
             .with_lists(1, Some(1), 1100, 2000)
@@ -304,7 +306,8 @@ fn dead_instance_must_not_reappear_after_quiet_period() {
 #[test]
 fn instance_listed_past_removal_deadline_is_violation() {
     let late = |created: RecordBuilder, to| {
-        created.with_registration(1, ClientProtocol::Grpc, 1000)
+        created
+            .with_registration(1, ClientProtocol::Grpc, 1000)
             .with_registration_end(1, EndReason::Died, 2000)
             .with_lists(1, Some(1), 1100, to)
     };
@@ -424,5 +427,8 @@ fn only_unavailable_nodes_may_fail_to_respond() {
     .assert_passes();
     let answered = with(alone(), None);
     answered.assert_passes();
-    assert_eq!(check(&answered.0, 3).isolated_requests.get(&RequestKind::Beat), Some(&1));
+    assert_eq!(
+        check(&answered.0, 3).isolated_requests.get(&RequestKind::Beat),
+        Some(&1)
+    );
 }

@@ -172,7 +172,11 @@ fn response_format(call: &Call) -> ResponseFormat {
 }
 
 /// The current instance list of a service.
-async fn current_instance_list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
+async fn current_instance_list(
+    call: &Call,
+    key: &ServiceKey,
+    filter: &Filter,
+) -> Result<SharedJson, Failure> {
     let json = call
         .services()
         .naming

@@ -69,7 +69,10 @@ async fn query_of_long_post_is_stored_separately() {
     };
     assert_eq!(query.len(), "content=".len() + length);
     exchange.end_request(Some(0), clock::now());
-    assert!(exchange.is_at_request_boundary.load(Relaxed), "the next one is rescued too");
+    assert!(
+        exchange.is_at_request_boundary.load(Relaxed),
+        "the next one is rescued too"
+    );
 }
 
 #[tokio::test]

@@ -221,9 +221,10 @@ fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
         Refusal::ChangeInProgress
         | Refusal::TermNotCommitted
         | Refusal::Transferring
-        | Refusal::Overloaded => {
-            CallReply::rejection(CallRejectionReason::Unavailable, format!("{rejection}: try again"))
-        }
+        | Refusal::Overloaded => CallReply::rejection(
+            CallRejectionReason::Unavailable,
+            format!("{rejection}: try again"),
+        ),
         _ => CallReply::rejection(
             CallRejectionReason::Core(rejection),
             format!("{rejection}{}", rejection_advice(rejection)),

@@ -39,7 +39,10 @@ struct Warning {
 impl PeerWarnings {
     /// Sets or clears the warning that the settings name nodes of another cluster.
     pub(crate) fn set_cluster_mismatch(&self, sentence: Option<String>) {
-        *self.cluster_mismatch.lock().unwrap_or_else(PoisonError::into_inner) = sentence;
+        *self
+            .cluster_mismatch
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = sentence;
     }
 
     /// Adds or renews a warning about a rejected node.
@@ -66,7 +69,10 @@ impl PeerWarnings {
         let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
         warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
-        let misled = self.cluster_mismatch.lock().unwrap_or_else(PoisonError::into_inner);
+        let misled = self
+            .cluster_mismatch
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let of_nodes = warnings.values().map(|warning| &warning.message);
         of_nodes.chain(misled.iter()).cloned().collect()
     }

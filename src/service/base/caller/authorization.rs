@@ -70,7 +70,10 @@ impl Authorization {
                 identity,
                 directory: checked,
             },
-            Permissions { identity, directory: now },
+            Permissions {
+                identity,
+                directory: now,
+            },
         );
         if after.is_administrator() || (self.requirement.is_required(checked) && after.is_superset(&before)) {
             return Ok(());

@@ -106,7 +106,11 @@ mod tests {
 
     #[test]
     fn missing_and_impossible_times_are_ignored() {
-        assert_eq!(ClockOffset::measure(0, 100_000, 100_001), None, "an older version");
+        assert_eq!(
+            ClockOffset::measure(0, 100_000, 100_001),
+            None,
+            "an older version"
+        );
         assert_eq!(
             ClockOffset::measure(100_000, 100_001, 100_000),
             None,

@@ -152,7 +152,11 @@ impl Comparison {
             from: from.to_vec(),
             from_majority,
             since: since.min().unwrap_or_default(),
-            last_equal_index: pairs.iter().map(|pair| pair.last_equal_index).max().unwrap_or_default(),
+            last_equal_index: pairs
+                .iter()
+                .map(|pair| pair.last_equal_index)
+                .max()
+                .unwrap_or_default(),
         }
     }
 }

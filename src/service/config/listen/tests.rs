@@ -8,7 +8,7 @@ use raft::Index;
 use tokio::sync::watch;
 
 use super::*;
-use domain::config::{GrayVersions, ConfigVersionMd5s};
+use domain::config::{ConfigVersionMd5s, GrayVersions};
 use domain::model::NamespaceId;
 use domain::state::Event;
 use engine::capacity::{Capacity, WATCH_BYTES_MIN, WatchKind};

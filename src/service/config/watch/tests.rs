@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use super::*;
 use crate::service::config::RawConfigName;
 use crate::service::config::listen::tests::{ScriptedNode, key, md5};
-use domain::config::{GrayVersions, ConfigVersionMd5s};
+use domain::config::{ConfigVersionMd5s, GrayVersions};
 use domain::model::Md5;
 use domain::state::Event;
 use engine::capacity::{WATCH_BYTES_MIN, WatchKind};

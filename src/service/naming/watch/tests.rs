@@ -446,7 +446,11 @@ async fn owners_of_shared_instance_are_independent() {
     new.deregister(&service(), instance_on_port(1).0);
     assert_eq!(world.ports(), [1], "not even for a moment");
     tokio::time::sleep(10 * MILLISECOND).await;
-    assert_eq!(pusher.with_log(|carried| carried.probe_count), 1, "it may be dead");
+    assert_eq!(
+        pusher.with_log(|carried| carried.probe_count),
+        1,
+        "it may be dead"
+    );
     old.on_disconnect();
     assert_eq!(world.ports(), [0; 0]);
 }

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{BodyExtractor, body_as_json, body_as_string, map_rows, to_recorded_format, sort_rows};
+use super::{BodyExtractor, body_as_json, body_as_string, map_rows, sort_rows, to_recorded_format};
 use support::process::Node;
 
 /// Logs in and returns the token.
@@ -50,7 +50,10 @@ pub(super) fn collect_responses(node: &Node, token: &str, api_token: &Value) -> 
     ];
     for (name, target, keep) in questions {
         let response = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
-        responses.insert(name.into(), to_recorded_format(&response, keep, "encrypted-data-key"));
+        responses.insert(
+            name.into(),
+            to_recorded_format(&response, keep, "encrypted-data-key"),
+        );
     }
     for number in 0..3 {
         let target = login_target(&format!("user{number}"), &format!("Long-enough-{number}"));

@@ -58,7 +58,10 @@ fn first_administrator_is_created_only_once() {
         user: "other".into(),
         password: hash("x"),
     };
-    assert_eq!(apply_edit(&mut directory, 2, again), Err(DirectoryError::AlreadyInitialized));
+    assert_eq!(
+        apply_edit(&mut directory, 2, again),
+        Err(DirectoryError::AlreadyInitialized)
+    );
 }
 
 #[test]

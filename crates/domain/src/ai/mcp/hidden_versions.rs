@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-use super::{SHARED_FIELDS, McpServerSummary};
+use super::{McpServerSummary, SHARED_FIELDS};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
 use crate::ai::{array_field, format_utc_timestamp, string_field};
@@ -155,7 +155,10 @@ mod tests {
 
     #[test]
     fn only_submitted_version_can_be_published() {
-        assert_eq!(VersionTransition::Submit.target_state(State::Draft), Some(State::Online));
+        assert_eq!(
+            VersionTransition::Submit.target_state(State::Draft),
+            Some(State::Online)
+        );
         assert_eq!(VersionTransition::Submit.target_state(State::Online), None);
         assert_eq!(VersionTransition::Publish.target_state(State::Draft), None);
         assert_eq!(

@@ -236,8 +236,8 @@ impl MigrationSimulation {
         });
         // If both sides change concurrently, the local side wins. For a new leader, all changes since the previous
         // leader are concurrent.
-        let is_alike =
-            there == here && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
+        let is_alike = there == here
+            && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
         let side = [Side::Remote, Side::Local][self.random.random_range(0..2)];
         let what = match one.side {
             None if one.client == Client::Persistent && !is_agreed => return,
@@ -258,7 +258,8 @@ impl MigrationSimulation {
         }
         let one = &mut self.applications[number];
         one.touched_ms = now_ms;
-        one.edit_applies = self.nacos.keeps_edits && (one.client != Client::Persistent || !one.is_edit_synced);
+        one.edit_applies =
+            self.nacos.keeps_edits && (one.client != Client::Persistent || !one.is_edit_synced);
         let (weight, is_offline) = (one.weight, one.is_offline);
         one.event_log.push(format!(
             "{now_ms}: {what} {side:?}, weight {weight}, offline {is_offline}"
@@ -342,7 +343,8 @@ fn run(seed: u64) {
     (0..world.applications.len()).for_each(|number| world.stop_application(number));
     (0..1_000).for_each(|_| world.step(0.0));
     let cluster = &world.cluster;
-    let is_empty = cluster.sides.copies.is_empty() && cluster.records.is_empty() && cluster.sync_state.is_empty();
+    let is_empty =
+        cluster.sides.copies.is_empty() && cluster.records.is_empty() && cluster.sync_state.is_empty();
     assert!(
         is_empty && world.nacos.records.is_empty(),
         "seed {seed}: {cluster:?}"

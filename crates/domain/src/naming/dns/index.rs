@@ -119,7 +119,11 @@ impl DnsIndex {
         }
         for (dot, _) in name.match_indices('.') {
             self.update_node(&name[dot + 1..], |node| {
-                node.descendant_count = if exists { node.descendant_count + 1 } else { node.descendant_count - 1 };
+                node.descendant_count = if exists {
+                    node.descendant_count + 1
+                } else {
+                    node.descendant_count - 1
+                };
             });
         }
         if self.nodes.len() < self.nodes.capacity() / SHRINK_FACTOR {

@@ -232,7 +232,9 @@ fn change_adds_at_most_one_instance_to_client_subset() {
         assert!(now.difference(&before).all(|new| *new == port));
         before = now;
     }
-    let reached: BTreeSet<u16> = (0..=255).flat_map(|requester| part(&mut registry, requester)).collect();
+    let reached: BTreeSet<u16> = (0..=255)
+        .flat_map(|requester| part(&mut registry, requester))
+        .collect();
     assert_eq!(reached.len(), 300, "different askers get different parts");
 }
 
@@ -335,8 +337,14 @@ fn names_match_model_in_random_histories() {
             let (port, now_ms) = (random.random_range(1..=2), step * 1_000_000);
             let place = Endpoint::new("10.0.0.1", port, "");
             if random.random_bool(0.6) {
-                let done =
-                    registry.register(now_ms, &Owner::Heartbeats, &service, &place, Instance::default(), true);
+                let done = registry.register(
+                    now_ms,
+                    &Owner::Heartbeats,
+                    &service,
+                    &place,
+                    Instance::default(),
+                    true,
+                );
                 assert_eq!(done, Ok(()));
                 model.entry(service).or_default().insert(port);
             } else if model.get_mut(&service).is_some_and(|ports| ports.remove(&port)) {

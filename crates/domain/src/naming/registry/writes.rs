@@ -4,7 +4,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::super::bugs::{Bug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
-use super::super::record::{RecordBody, Owner, Record};
+use super::super::record::{Owner, Record, RecordBody};
 use super::super::service::{Entry, Service};
 use super::super::stamp::{Stamp, StampClock};
 use super::service_index::ServiceIndex;

@@ -33,7 +33,9 @@ impl State {
                 lock: key,
                 requester,
                 lease_ms,
-            } => self.change_lock(pending, &key, index, |lock| lock.renew(requester, lease_ms, index.0)),
+            } => self.change_lock(pending, &key, index, |lock| {
+                lock.renew(requester, lease_ms, index.0)
+            }),
             LockEdit::CancelWait { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
                 lock.cancel_wait(&owner, index.0);
                 LockOutcome::Done

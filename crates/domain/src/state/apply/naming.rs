@@ -148,7 +148,9 @@ impl State {
                 write_service(pending, service, settings, index)?;
                 Ok(Outcome::NamingDone)
             }
-            NamingCommand::ServicePut { service, settings } => self.put_service(pending, service, settings, index),
+            NamingCommand::ServicePut { service, settings } => {
+                self.put_service(pending, service, settings, index)
+            }
             NamingCommand::ServiceRemove(service) => {
                 if self.has_instances(pending, &service)? {
                     return Ok(Outcome::NamingRefused(ServiceRejection::NotEmpty));
@@ -497,7 +499,9 @@ fn write_override(
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    let row = value.as_ref().map(|value| rows::encode_instance_override(value, index));
+    let row = value
+        .as_ref()
+        .map(|value| rows::encode_instance_override(value, index));
     pending.write(rows::OVERRIDES, key, row)?;
     pending.emit_naming_event(
         ReplicatedNamingValue::Override {

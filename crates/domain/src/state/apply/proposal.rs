@@ -375,7 +375,8 @@ impl State {
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
         let checked = proposal.check_open_revision(Some(revision));
-        if let Err(rejection) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
+        if let Err(rejection) =
+            checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
         {
             return Ok(Some(Outcome::ProposalRefused(rejection)));
         }
@@ -448,7 +449,10 @@ impl State {
             return Err(ProposalError::Superseded);
         }
         self.query_approvers(pending, now_ms, |people| {
-            if !proposal.current_approvals(&self.rules, people).meets_required_count() {
+            if !proposal
+                .current_approvals(&self.rules, people)
+                .meets_required_count()
+            {
                 return Err(ProposalError::NotApproved);
             }
             match is_due && !proposal.scheduler_may_publish(people) {

@@ -53,7 +53,9 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
         is_mapped: false,
     };
     let edit = match edit {
-        DirectoryEdit::CreateFirstAdmin { user, password } => Wire::Begin(with_password(user, password, false)),
+        DirectoryEdit::CreateFirstAdmin { user, password } => {
+            Wire::Begin(with_password(user, password, false))
+        }
         DirectoryEdit::CreateUser { user, password } => {
             Wire::CreateUser(with_password(user, password, false))
         }

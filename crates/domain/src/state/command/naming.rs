@@ -124,10 +124,12 @@ impl NamingCommand {
                     settings: Some(service_to_wire(settings)),
                 })
             }
-            NamingCommand::ServicePut { service, settings } => Wire::NamingServicePut(wire::NamingServicePut {
-                service: Some(service_key_to_wire(service)),
-                settings: Some(service_to_wire(settings)),
-            }),
+            NamingCommand::ServicePut { service, settings } => {
+                Wire::NamingServicePut(wire::NamingServicePut {
+                    service: Some(service_key_to_wire(service)),
+                    settings: Some(service_to_wire(settings)),
+                })
+            }
             NamingCommand::ServiceRemove(service) => Wire::NamingServiceRemove(wire::NamingServiceRemove {
                 service: Some(service_key_to_wire(service)),
             }),

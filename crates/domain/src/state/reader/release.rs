@@ -26,8 +26,7 @@ impl Reader {
         let tables = self.tables()?;
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
             let (key, head) = head?;
-            let key =
-                ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
+            let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if namespace.is_some_and(|namespace| namespace.as_str() != key.namespace()) {
                 continue;
             }

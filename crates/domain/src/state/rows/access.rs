@@ -195,9 +195,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
                 }
                 AUTH_REQUIRED_KEY => DirectoryChange::LoginsRequired(true),
                 _ => {
-                    return Err(row_error("access settings")(
-                        "unknown authentication setting",
-                    ));
+                    return Err(row_error("access settings")("unknown authentication setting"));
                 }
             }
         }

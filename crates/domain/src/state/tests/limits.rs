@@ -30,7 +30,11 @@ fn level_1_limits_are_unchanged() {
         ("namespaces", NAMESPACES_MAX as u64, 10_000),
         ("configs of a batch", REMOVE_BATCH_MAX as u64, 4_096),
         ("rows of a trim", u64::from(TRIM_ROWS_MAX), 1_000),
-        ("surplus rows that a publish removes", HISTORY_TRIM_PER_PUBLISH_MAX, 64),
+        (
+            "surplus rows that a publish removes",
+            HISTORY_TRIM_PER_PUBLISH_MAX,
+            64,
+        ),
         ("milliseconds of a day of history", DAY_MS as u64, 86_400_000),
         ("bits of an id below the index", u64::from(POSITION_BITS), 12),
         ("instances of a batch", NAMING_BATCH_MAX as u64, 1_024),

@@ -86,8 +86,9 @@ fn with_random_expiry(mut command: Command, random: &mut Random) -> Command {
         patch.until_ms = random.one_in_n_chance(3).then(|| random.random_index(9) as i64);
         patch.if_expired_by_ms = random.one_in_n_chance(4).then(|| random.random_index(9) as i64);
     }
-    if let Command::Naming(NamingCommand::ServiceCreate { settings, .. } | NamingCommand::ServicePut { settings, .. }) =
-        &mut command
+    if let Command::Naming(
+        NamingCommand::ServiceCreate { settings, .. } | NamingCommand::ServicePut { settings, .. },
+    ) = &mut command
     {
         settings.awaits_instances = random.one_in_n_chance(3);
     }
@@ -217,13 +218,19 @@ impl Model {
                 }
                 return Outcome::NamingChanged(changed);
             }
-            Command::Naming(NamingCommand::ServiceCreate { service, settings: set }) => {
+            Command::Naming(NamingCommand::ServiceCreate {
+                service,
+                settings: set,
+            }) => {
                 if self.services.contains_key(&service) || self.has_instances(&service) {
                     return Outcome::NamingRefused(ServiceRejection::Exists);
                 }
                 self.services.insert(service, (set, index));
             }
-            Command::Naming(NamingCommand::ServicePut { service, settings: mut set }) => {
+            Command::Naming(NamingCommand::ServicePut {
+                service,
+                settings: mut set,
+            }) => {
                 if let Some((before, _)) = self.services.get(&service) {
                     set.ephemeral = before.ephemeral;
                     set.awaits_instances |= before.awaits_instances;

@@ -437,7 +437,8 @@ impl<'a> Scanner<'a> {
             let number = key.token.saturating_sub(self.taken).min(self.tokens.len());
             self.tokens.insert(number, (Token::Key, key.position));
             if self.flow_level == 0 && self.push_indent(column_to_isize(key.position.column)) {
-                self.tokens.insert(number, (Token::BlockMappingStart, key.position));
+                self.tokens
+                    .insert(number, (Token::BlockMappingStart, key.position));
             }
             self.allows_key = false;
         } else {

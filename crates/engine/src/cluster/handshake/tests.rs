@@ -163,7 +163,14 @@ fn identity_mismatch_is_rejected_with_reason() {
     ];
     let token = ClusterToken::new("secret");
     for (caller, target, expected) in cases {
-        let (verdict, response) = run_handshake(&token, &token, CallerKind::Member, &caller, target, &node_identity(2));
+        let (verdict, response) = run_handshake(
+            &token,
+            &token,
+            CallerKind::Member,
+            &caller,
+            target,
+            &node_identity(2),
+        );
         assert_eq!(verdict.result, Err(expected.clone()));
         assert_eq!(
             verdict.caller,
@@ -197,13 +204,23 @@ fn node_without_cluster_rejects_callers_but_learns_their_identity() {
         incarnation: None,
         ..ExpectedPeer::default()
     };
-    let (verdict, response) = run_handshake(&token, &token, CallerKind::Member, &node_identity(1), target, &founder);
+    let (verdict, response) = run_handshake(
+        &token,
+        &token,
+        CallerKind::Member,
+        &node_identity(1),
+        target,
+        &founder,
+    );
     let expected = HandshakeRejection::NotFormed {
         node: NodeId(2),
         incarnation: Incarnation(102),
     };
     assert_eq!(verdict.result, Err(expected.clone()));
-    assert_eq!(verdict.caller, Some((CallerKind::Member, node_identity(1), target)));
+    assert_eq!(
+        verdict.caller,
+        Some((CallerKind::Member, node_identity(1), target))
+    );
     assert_eq!(response, Err(HandshakeError::Refused(expected)));
 }
 
@@ -216,8 +233,14 @@ fn joiners_and_operators_need_no_cluster_id() {
         (CallerKind::Joiner, joiner),
         (CallerKind::Operator, Identity::operator()),
     ] {
-        let (verdict, response) =
-            run_handshake(&token, &token, kind, &caller, ExpectedPeer::default(), &node_identity(2));
+        let (verdict, response) = run_handshake(
+            &token,
+            &token,
+            kind,
+            &caller,
+            ExpectedPeer::default(),
+            &node_identity(2),
+        );
         assert_eq!(verdict.result, Ok(VERSION));
         assert_eq!(response, Ok((VERSION, node_identity(2))));
     }
@@ -233,7 +256,8 @@ fn caller_rejects_unexpected_server() {
         ..ExpectedPeer::default()
     };
     let challenge = fresh_nonce();
-    let (frame, caller) = ClientHandshake::respond(&token, challenge, CallerKind::Member, &node_identity(1), target);
+    let (frame, caller) =
+        ClientHandshake::respond(&token, challenge, CallerKind::Member, &node_identity(1), target);
     let Frame::Hello(_, hello) = frame else {
         panic!("not a hello")
     };

@@ -12,9 +12,9 @@ use http::{Response, StatusCode};
 use raft::NodeId;
 use tracing::{debug, warn};
 
-use super::super::log_limiter::FailureLogLimiter;
 use super::super::identity::PeerIdentity;
 use super::super::limits::CHUNK_BYTES;
+use super::super::log_limiter::FailureLogLimiter;
 use super::super::peer::Peer;
 use super::super::server::PeerRequestExchange;
 use super::super::stream::{StreamError, next_chunk, send_all, wait_for_send_capacity};
@@ -134,7 +134,10 @@ impl Links {
         self.0.epoch_counter(kind).fetch_add(1, Ordering::SeqCst);
         let open = self.0.lock_open_links();
         for link in open.values().filter(|link| link.kind() == kind) {
-            self.0.counts.closed_after_suspension.fetch_add(1, Ordering::Relaxed);
+            self.0
+                .counts
+                .closed_after_suspension
+                .fetch_add(1, Ordering::Relaxed);
             link.close();
         }
     }
@@ -394,7 +397,9 @@ impl LinkHub {
             LinkEndReason::Closed => debug!(?link, "closed peer link"),
             LinkEndReason::Broken(error) => debug!(?link, "peer link failed: {error}"),
             LinkEndReason::Suspended => {
-                self.counts.closed_after_suspension.fetch_add(1, Ordering::Relaxed);
+                self.counts
+                    .closed_after_suspension
+                    .fetch_add(1, Ordering::Relaxed);
                 debug!(?link, "closed peer link because this node was suspended too long");
             }
             LinkEndReason::Malformed(reason) => {

@@ -222,7 +222,8 @@ async fn rapid_reset_does_not_affect_other_callers() {
                 break;
             };
             send = ready;
-            let Ok((_response, mut stream)) = send.send_request(post_request("/a.Service/Method"), false) else {
+            let Ok((_response, mut stream)) = send.send_request(post_request("/a.Service/Method"), false)
+            else {
                 break;
             };
             stream.send_reset(h2::Reason::CANCEL);

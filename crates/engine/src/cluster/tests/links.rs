@@ -151,7 +151,10 @@ async fn malformed_frame_closes_only_its_link() {
         let counted = pair.first.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
     }
-    assert_eq!(pair.first.links().link_statuses()[0].id, pair.first_links[&Distro].id());
+    assert_eq!(
+        pair.first.links().link_statuses()[0].id,
+        pair.first_links[&Distro].id()
+    );
 }
 
 #[tokio::test]
@@ -262,7 +265,11 @@ async fn suspended_node_delivers_no_frames() {
         notes.is_suspended.store(true, Ordering::SeqCst);
         sender[&Forward].send("too late".into()).unwrap();
         match late {
-            1 => pair.first.expect_close_without_frames(&pair.first_links[&Forward]).await,
+            1 => {
+                pair.first
+                    .expect_close_without_frames(&pair.first_links[&Forward])
+                    .await
+            }
             _ => {
                 pair.second
                     .expect_close_without_frames(&pair.second_links[&Forward])
@@ -282,7 +289,14 @@ async fn suspended_node_delivers_no_frames() {
     pair.second
         .expect_close_without_frames(&pair.second_links[&Forward])
         .await;
-    assert!(pair.first.links().counts().closed_after_suspension.load(Ordering::Relaxed) >= 2);
+    assert!(
+        pair.first
+            .links()
+            .counts()
+            .closed_after_suspension
+            .load(Ordering::Relaxed)
+            >= 2
+    );
 }
 
 /// A link that was being established during a reset is not completed, since its peer may have sent frames on it before.

@@ -168,7 +168,11 @@ impl TestNode {
             peer_server = peer_server.with_links(links.clone());
         }
         let peer_server = Arc::new(peer_server);
-        listener.serve_until_shutdown(Some(peer_server.clone()), Arc::new(UnimplementedHandler), &shutdown);
+        listener.serve_until_shutdown(
+            Some(peer_server.clone()),
+            Arc::new(UnimplementedHandler),
+            &shutdown,
+        );
         let id = identity.node_id;
         TestNode {
             id,

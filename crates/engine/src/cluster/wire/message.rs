@@ -10,8 +10,8 @@ use storage::codec;
 
 use super::DecodeError;
 use super::conversions::{
-    configuration_from_proto, configuration_to_proto, entry_id_from_proto, entry_id_to_proto,
-    refusal_from_proto, refusal_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
+    configuration_from_proto, configuration_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
+    entry_id_from_proto, entry_id_to_proto, refusal_from_proto, refusal_to_proto,
 };
 use proto::cluster as pb;
 use proto::cluster::message::Body as Head;

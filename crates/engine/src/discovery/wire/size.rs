@@ -152,7 +152,10 @@ mod tests {
             })),
             ..pb::Delta::default()
         };
-        assert_eq!(check_decoded_size(&encode_changes(vec![real; count]), &DISTRO), Ok(()));
+        assert_eq!(
+            check_decoded_size(&encode_changes(vec![real; count]), &DISTRO),
+            Ok(())
+        );
     }
 
     #[test]
@@ -189,7 +192,10 @@ mod tests {
             }
             .encode_to_vec()
         };
-        assert_eq!(check_decoded_size(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO), Ok(()));
+        assert_eq!(
+            check_decoded_size(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO),
+            Ok(())
+        );
         assert!(check_decoded_size(&ask(vec![0; BUCKET_REQUEST_BYTES_MAX]), &DISTRO).is_err());
     }
 }

@@ -33,7 +33,9 @@ fn client_info(id: &str) -> NamingClientInfo {
 fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
     let watch = push.register_client(client_info(id));
     for name in names {
-        watch.add(&service_key(name), Arc::default()).expect("there is room");
+        watch
+            .add(&service_key(name), Arc::default())
+            .expect("there is room");
     }
     watch
 }

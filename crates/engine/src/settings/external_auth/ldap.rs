@@ -3,7 +3,9 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::{GroupRoles, StoredSecret, parse_group_roles, parse_or_report, parse_r_nacos_role, read_stored_secret};
+use super::{
+    GroupRoles, StoredSecret, parse_group_roles, parse_or_report, parse_r_nacos_role, read_stored_secret,
+};
 use crate::settings::{Sources, value};
 
 const ENABLE: &str = "RNACOS_LDAP_ENABLE";

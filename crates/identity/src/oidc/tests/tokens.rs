@@ -14,7 +14,7 @@ use sha2::Sha256;
 use super::super::keys::SigningKeys;
 use super::super::token::{InvalidProviderToken, UnverifiedToken};
 use super::{AccessTokenError, test_authenticator};
-use support::mock_oidc::{MockProvider, unix_time_secs, sign};
+use support::mock_oidc::{MockProvider, sign, unix_time_secs};
 
 /// A key that only these tests use.
 const RSA: &[u8] = include_bytes!("rsa.der");
@@ -140,7 +140,8 @@ fn unverifiable_token_is_not_reported_as_bad_signature() {
 async fn token_signed_with_public_data_is_rejected() {
     let provider = MockProvider::start().await;
     let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
-    let claims = json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": unix_time_secs() + 60});
+    let claims =
+        json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": unix_time_secs() + 60});
     assert!(matches!(
         logins
             .authenticate_application(&provider.token(claims.clone()))

@@ -174,7 +174,10 @@ fn newest_digest_decides_and_older_ones_locate_divergence() {
         assert!(comparison.evaluate_round(&members(2), &output.into()));
     }
     let found = comparison.divergences(&members(2));
-    assert_eq!((found[0].last_equal_index, found[0].since), (Index(64), Index(128)));
+    assert_eq!(
+        (found[0].last_equal_index, found[0].since),
+        (Index(64), Index(128))
+    );
     // The states differed for a while although the logs were equal, and the differing data was then overwritten.
     let output = [
         (NodeId(1), digests([(128, 0), (256, 0)])),

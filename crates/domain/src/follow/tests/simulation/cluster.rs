@@ -87,7 +87,10 @@ impl Cluster {
             },
         });
         self.apply_local_changes(&plan);
-        let gone = plan.stale_copies.into_iter().map(|(at, effect)| ((None, at), effect));
+        let gone = plan
+            .stale_copies
+            .into_iter()
+            .map(|(at, effect)| ((None, at), effect));
         let removed = plan.removed.into_iter();
         let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
         // Assume that other services have 1,000 instances, which count towards the removal limits.

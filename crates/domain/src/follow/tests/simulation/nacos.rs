@@ -98,7 +98,9 @@ impl Nacos {
     /// Handles a heartbeat. Returns false if the instance is unknown.
     pub(super) fn heartbeat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
         let record = self.records.get_mut(&(endpoint.clone(), client));
-        record.map(|record| record.last_heartbeat_ms = self.now_ms).is_some()
+        record
+            .map(|record| record.last_heartbeat_ms = self.now_ms)
+            .is_some()
     }
 
     pub(super) fn edit(&mut self, endpoint: &Endpoint, instance: Arc<Instance>) {
@@ -138,8 +140,9 @@ impl Nacos {
     pub(super) fn advance_time(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
         let records = self.records.iter();
-        let expired = records
-            .filter(|((_, by), it)| *by == Client::Http && now_ms >= it.last_heartbeat_ms + HEARTBEAT_TIMEOUT_MS);
+        let expired = records.filter(|((_, by), it)| {
+            *by == Client::Http && now_ms >= it.last_heartbeat_ms + HEARTBEAT_TIMEOUT_MS
+        });
         for (endpoint, client) in expired.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.deregister(&endpoint, client);
         }
