@@ -29,6 +29,7 @@
 mod coalescing_waker;
 mod connection_handle;
 mod connection_task;
+mod corked_stream;
 mod handshake_queue;
 
 use std::collections::HashMap;
@@ -51,6 +52,7 @@ use tracing::{debug, warn};
 use self::connection_handle::{ConnectionCommand, ConnectionStream};
 pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
 use self::connection_task::{ConnectionTask, Http2Connection};
+use self::corked_stream::CorkedStream;
 use self::handshake_queue::HandshakeQueue;
 use crate::addresses::{ConnectionsByAddress, CountedConnection, with_headroom};
 use crate::capacity::Capacity;
@@ -627,7 +629,8 @@ impl ListenerState {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
         let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Plaintext(_));
-        let http = h2::server::Builder::new()
+        let stream = CorkedStream::new(wire);
+        let protocol = h2::server::Builder::new()
             .max_concurrent_streams(self.limits.streams_max)
             .max_header_list_size(self.limits.header_bytes_max)
             .max_frame_size(FRAME_BYTES)
@@ -636,7 +639,7 @@ impl ListenerState {
             .max_send_buffer_size(SEND_BUFFER_BYTES)
             .max_pending_accept_reset_streams(self.limits.pending_resets_max)
             .max_concurrent_reset_streams(50)
-            .handshake(wire)
+            .handshake(stream.clone())
             .await
             .map_err(|error| {
                 if error.is_io() {
@@ -645,7 +648,7 @@ impl ListenerState {
                     io::Error::other(error)
                 }
             })?;
-        Ok((http, kept_out))
+        Ok((Http2Connection { protocol, stream }, kept_out))
     }
 }
 

@@ -6,6 +6,7 @@
 //! Here a poll without events costs one atomic load.
 
 use std::future::{Future, poll_fn};
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,6 +21,7 @@ use tracing::debug;
 
 use super::coalescing_waker::CoalescingWaker;
 use super::connection_handle::{ConnectionCommand, ConnectionHandle, ConnectionStream};
+use super::corked_stream::CorkedStream;
 use super::{
     ConnectionHandler, GrpcStatus, ListenerState, SERVER_STOPPING_STATUS, TLS_REQUIRED, TOO_MANY_CONNECTIONS,
     reject_with_status,
@@ -30,8 +32,11 @@ use crate::cluster::{
 };
 use crate::urgent::run_with_priority;
 
-/// The HTTP/2 connection.
-pub(super) type Http2Connection = h2::server::Connection<ConnectionStream, Bytes>;
+/// An HTTP/2 connection, and the stream that buffers its output.
+pub(super) struct Http2Connection {
+    pub(super) protocol: h2::server::Connection<CorkedStream<ConnectionStream>, Bytes>,
+    pub(super) stream: CorkedStream<ConnectionStream>,
+}
 
 /// Maximum number of requests accepted per poll, after which the task yields.
 const REQUESTS_PER_POLL: usize = 64;
@@ -123,20 +128,29 @@ impl ConnectionTask {
         }
     }
 
+    /// Sends the buffered frames. If the socket is full, the task is woken when it can send the rest.
+    fn send_frames(&self, cx: &mut Context<'_>) -> io::Result<()> {
+        if let Poll::Ready(Err(error)) = self.http.stream.poll_send(cx) {
+            debug!(remote = %self.connection.remote, "connection error: {error}");
+            return Err(error);
+        }
+        Ok(())
+    }
+
     fn set_close_deadline(&mut self, within: Duration) {
         self.deadline = Some(Box::pin(sleep_until(clock::now() + within)));
     }
 
     /// Executes the commands sent by other tasks.
     fn execute_commands(&mut self) {
-        let orders = self.connection.take_commands();
-        if orders.contains(ConnectionCommand::CheckAuthState) {
+        let commands = self.connection.take_commands();
+        if commands.contains(ConnectionCommand::CheckAuthState) {
             self.poll_auth_state();
         }
-        if orders.contains(ConnectionCommand::DisconnectAll) {
+        if commands.contains(ConnectionCommand::DisconnectAll) {
             self.drain(self.server.limits.drain_timeout);
         }
-        if orders.contains(ConnectionCommand::DisconnectClients) && !self.is_peer {
+        if commands.contains(ConnectionCommand::DisconnectClients) && !self.is_peer {
             self.reserved = true;
             if self.handler.is_some() {
                 self.drain(self.server.limits.drain_timeout);
@@ -144,7 +158,7 @@ impl ConnectionTask {
                 self.set_close_deadline(self.server.limits.peer_auth_timeout);
             }
         }
-        if orders.contains(ConnectionCommand::Disconnect) {
+        if commands.contains(ConnectionCommand::Disconnect) {
             self.draining = false;
             self.drain(DISCONNECT_GRACE_PERIOD);
         }
@@ -155,19 +169,19 @@ impl ConnectionTask {
         if !self.draining {
             self.draining = true;
             self.set_close_deadline(within);
-            self.http.graceful_shutdown();
-            if let Some(guest) = &self.handler {
-                guest.on_closing();
+            self.http.protocol.graceful_shutdown();
+            if let Some(handler) = &self.handler {
+                handler.on_closing();
             }
         }
     }
 
     fn poll_auth_state(&mut self) {
-        let Some(standing) = &mut self.auth_state else {
+        let Some(auth_state) = &mut self.auth_state else {
             return;
         };
-        let standing = standing.borrow_and_update().clone();
-        match standing {
+        let auth_state = auth_state.borrow_and_update().clone();
+        match auth_state {
             PeerAuthState::Unauthenticated => {}
             PeerAuthState::Authenticated(_) if self.is_peer => {}
             PeerAuthState::Authenticated(_) => {
@@ -177,11 +191,11 @@ impl ConnectionTask {
                 if !self.draining {
                     self.deadline = None;
                 }
-                if let (Some(visit), Some(pings)) = (&self.inbound, self.http.ping_pong()) {
-                    visit.attach_pings(pings);
+                if let (Some(inbound), Some(pings)) = (&self.inbound, self.http.protocol.ping_pong()) {
+                    inbound.attach_pings(pings);
                 }
-                self.http.set_target_window_size(PEER_WINDOW_BYTES);
-                if let Err(error) = self.http.set_initial_window_size(PEER_WINDOW_BYTES) {
+                self.http.protocol.set_target_window_size(PEER_WINDOW_BYTES);
+                if let Err(error) = self.http.protocol.set_initial_window_size(PEER_WINDOW_BYTES) {
                     debug!("failed to increase the flow control window of a peer: {error}");
                 }
             }
@@ -206,7 +220,7 @@ impl ConnectionTask {
             return;
         }
         let routed = match &self.inbound {
-            Some(visit) => visit.route(exchange),
+            Some(inbound) => inbound.route(exchange),
             None => Err(Box::new(exchange)),
         };
         let tasks = self.tasks.clone();
@@ -247,13 +261,13 @@ impl ConnectionTask {
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {
-                let guest = match &self.handler {
-                    Some(guest) => guest,
+                let handler = match &self.handler {
+                    Some(handler) => handler,
                     None => self
                         .handler
                         .insert(self.server.client_handler.clone().open(&self.connection)),
                 };
-                let mut work = guest.clone().handle(*exchange);
+                let mut work = handler.clone().handle(*exchange);
                 if work.as_mut().poll(cx).is_pending() {
                     drop(self.server.clients.spawn(async move {
                         work.await;
@@ -283,24 +297,27 @@ impl ConnectionTask {
     /// Returns whether the connection may stay open after its deadline: it belongs to a registered client or a peer, or
     /// a request is being handled. Without this check, a client that never registers could keep a connection forever.
     fn may_stay_open(&self) -> bool {
-        let is_guest = self.handler.as_ref().is_some_and(|guest| guest.is_registered());
+        let is_client = self
+            .handler
+            .as_ref()
+            .is_some_and(|handler| handler.is_registered());
         let is_busy = Arc::strong_count(&self.tasks) > 1;
-        self.has_request && !self.draining && !self.reserved && (is_guest || is_busy || self.is_peer)
+        self.has_request && !self.draining && !self.reserved && (is_client || is_busy || self.is_peer)
     }
 
     /// Starts watching the authentication state, on the first peer protocol request. A separate task does this, so that
     /// client connections need not check it.
     fn watch_auth_state(&mut self) {
-        let Some(visit) = self.inbound.as_ref().filter(|_| self.auth_state.is_none()) else {
+        let Some(inbound) = self.inbound.as_ref().filter(|_| self.auth_state.is_none()) else {
             return;
         };
-        let mut standing = visit.auth_state();
-        self.auth_state = Some(standing.clone());
-        let line = self.connection.clone();
+        let mut auth_state = inbound.auth_state();
+        self.auth_state = Some(auth_state.clone());
+        let connection = self.connection.clone();
         // The task exits when the connection is dropped, because the connection owns the channel's sender.
         drop(self.server.network.spawn(async move {
-            while standing.changed().await.is_ok() {
-                line.send_command(ConnectionCommand::CheckAuthState);
+            while auth_state.changed().await.is_ok() {
+                connection.send_command(ConnectionCommand::CheckAuthState);
             }
         }));
         // The state may have changed before the task began to wait.
@@ -328,7 +345,8 @@ impl Future for ConnectionTask {
                 this.set_close_deadline(this.server.limits.registration_timeout);
                 continue;
             }
-            match this.http.poll_accept(own) {
+            match this.http.protocol.poll_accept(own) {
+                Poll::Pending if this.send_frames(own).is_err() => return Poll::Ready(()),
                 Poll::Pending if this.waker.try_park() => return Poll::Pending,
                 Poll::Pending => {}
                 Poll::Ready(Some(Ok(exchange))) => this.dispatch(own, exchange),
@@ -347,6 +365,9 @@ impl Future for ConnectionTask {
                 Poll::Ready(None) => return Poll::Ready(()),
             }
         }
+        if this.send_frames(own).is_err() {
+            return Poll::Ready(());
+        }
         this.waker.yield_now(cx.waker());
         Poll::Pending
     }
@@ -359,8 +380,8 @@ impl Drop for ConnectionTask {
         } else if self.beyond_limit {
             self.server.reject_over_limit(self.connection.remote);
         }
-        if let Some(guest) = &self.handler {
-            guest.on_closed();
+        if let Some(handler) = &self.handler {
+            handler.on_closed();
         }
     }
 }
