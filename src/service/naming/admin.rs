@@ -447,11 +447,7 @@ impl ServiceRegistry {
                 ),
             ));
         }
-        let command = Command::Naming(NamingCommand::Health(vec![(service, place, healthy)]));
-        match self.log.propose(caller, command).await? {
-            Outcome::NamingChanged(_) => Ok(()),
-            other => Err(unexpected_outcome_error(other)),
-        }
+        self.store_health(&[(service, place, healthy)], caller).await
     }
 
     /// Stores the health of persistent instances. Instances that no longer exist are skipped.
