@@ -37,6 +37,7 @@ mod pacing;
 mod patterns;
 mod renotify;
 mod running_pushes;
+mod storm;
 mod udp;
 mod watch;
 
@@ -54,5 +55,6 @@ pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use renotify::RenotifySchedule;
 pub use running_pushes::RunningPushes;
+pub use storm::STORM_DELAY_MAX;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
 pub use watch::Watch;

@@ -390,6 +390,11 @@ impl NamingClient {
         }
     }
 
+    /// See [`NamingPush::batch_deadline`].
+    pub(in crate::service) fn batch_deadline(&self) -> Option<Instant> {
+        self.watch.naming_push().batch_deadline()
+    }
+
     pub(in crate::service) fn metrics(&self) -> &metrics::NamingPushMetrics {
         &self.watch.naming_push().metrics
     }

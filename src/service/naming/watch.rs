@@ -7,6 +7,8 @@
 //!   changed service and receives the current lists later.
 //! - A connection carries one large list at a time. The next one is built after the acknowledgement.
 //! - A state that the client already knows, from a response or from a push that covered several changes, is not pushed.
+//! - During a subscription storm, the pushes to a client are sent in batches, so that they share a system call and
+//!   superseded lists are skipped.
 //! - Until this node has loaded all instances, nothing is pushed, because clients would trust an empty list.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -60,7 +62,7 @@ impl UnacknowledgedPushes {
         self.pushes.add(sent, push);
     }
 
-    /// Same as [`RunningPushes::wait_for_completed`].
+    /// Same as [`RunningPushes::next_completed`].
     async fn wait_for_completed(&mut self) -> Vec<(InFlightPush, bool)> {
         let ended = self.pushes.next_completed().await;
         self.bytes -= ended.iter().map(|(sent, _)| sent.bytes).sum::<usize>();
@@ -89,26 +91,46 @@ async fn serve(
 ) {
     let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
     let mut in_flight = UnacknowledgedPushes::default();
+    let marks = &client.watcher().marks;
+    // While this is set, changes accumulate without waking the task, and nothing is sent.
+    let mut batch_deadline = None;
     loop {
-        send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push);
-        retried.fetch_add(outbox.take_retry_count(), Relaxed);
-        let rest_ends = outbox.next_deadline();
+        if batch_deadline.is_none() {
+            send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push);
+            retried.fetch_add(outbox.take_retry_count(), Relaxed);
+        }
+        let deadline = batch_deadline.or(outbox.next_deadline());
         tokio::select! {
-            due = client.watcher().marks.wait_for_changes() => enqueue_changes(client, due, &mut outbox),
-            ended = in_flight.wait_for_completed() => {
+            changes = marks.wait_for_changes(), if batch_deadline.is_none() => {
+                enqueue_changes(client, changes, &mut outbox);
+                batch_deadline = client.batch_deadline();
+            }
+            completed = in_flight.wait_for_completed() => {
                 // Pending changes are read before the probe response is processed: a deregistration that arrived before
                 // the response requires a new probe.
-                if let Some(due) = client.watcher().marks.take() {
-                    enqueue_changes(client, due, &mut outbox);
+                if let Some(changes) = marks.take() {
+                    enqueue_changes(client, changes, &mut outbox);
                 }
-                for (sent, taken) in ended {
-                    on_push_result(client, sent, taken, &mut outbox);
+                for (push, is_acknowledged) in completed {
+                    on_push_result(client, push, is_acknowledged, &mut outbox);
                 }
             }
-            () = tokio::time::sleep_until(rest_ends.unwrap_or_else(clock::now)), if rest_ends.is_some() => {
+            () = sleep_until_deadline(deadline) => {
+                batch_deadline = None;
+                if let Some(changes) = marks.take() {
+                    enqueue_changes(client, changes, &mut outbox);
+                }
                 outbox.release_due_retries(clock::now());
             }
         }
+    }
+}
+
+/// Never completes without a deadline.
+async fn sleep_until_deadline(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
+        None => std::future::pending().await,
     }
 }
 

@@ -17,6 +17,7 @@ use super::dirty_marks::DirtyMarks;
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
 use super::pacing::{PushPacer, coalescing_window};
+use super::storm::StormDetector;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::NamingPushMetrics as Counters;
@@ -81,6 +82,7 @@ struct ServiceSubscriptions {
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
     /// Changed services that have subscribers.
     pacing: PushPacer<ServiceKey>,
+    storm: StormDetector,
 }
 
 impl NamingPush {
@@ -180,6 +182,12 @@ impl NamingPush {
         subscribers
     }
 
+    /// During a subscription storm, the time until which a client's pushes should be batched.
+    pub fn batch_deadline(&self) -> Option<Instant> {
+        let now = clock::now();
+        self.lock().storm.storm_end(now)
+    }
+
     /// Registers a client without subscriptions.
     pub fn register_client(self: &Arc<Self>, client: NamingClientInfo) -> NamingWatch {
         let watcher = Arc::new(NamingWatcher {
@@ -262,7 +270,7 @@ impl NamingWatch {
         &self.watcher
     }
 
-    /// The [`NamingPushMetrics`] that owns these subscriptions.
+    /// The [`NamingPush`] that owns these subscriptions.
     pub fn naming_push(&self) -> &Arc<NamingPush> {
         &self.push
     }
@@ -281,6 +289,7 @@ impl NamingWatch {
         if !shared.listeners.has_capacity(self.id) {
             return Err(TooManySubscriptions);
         }
+        shared.storm.record_subscription(clock::now());
         Ok(shared.listeners.watch(self.id, service, filter))
     }
 

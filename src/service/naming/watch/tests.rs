@@ -13,7 +13,7 @@ use crate::service::naming::client::POST_RESPONSE_DELAY;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Filter, Instance, Origin, Registry, StampClock};
 use engine::discovery::{Discovery, DiscoveryParts, ResponseFormat};
-use engine::push::{NamingClientInfo, NamingPush};
+use engine::push::{NamingClientInfo, NamingPush, STORM_DELAY_MAX};
 use engine::shutdown::Shutdown;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
@@ -532,4 +532,33 @@ async fn all_subscribers_converge_to_current_list() {
             }
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pushes_are_batched_only_during_a_subscription_storm() {
+    let node = TestNode::new().await;
+    let (publisher, fleet) = (node.client("publisher"), node.client("fleet"));
+    let (subscriber, pusher) = node.connect_served_client("subscriber");
+    pusher.set_ack_delay(Some(MILLISECOND));
+    subscriber.subscribe(&service(), Filter::default()).unwrap();
+    tokio::time::sleep(SECOND).await;
+
+    // The storm outlasts the batch, which must not be extended.
+    let step = STORM_DELAY_MAX / 4 + MILLISECOND;
+    for port in 1..=4 {
+        for number in 0..2_000 {
+            let other = ServiceKey::new(&NamespaceId::default(), "g", &format!("{port}-{number}"));
+            fleet.subscribe(&other, Filter::default()).unwrap();
+        }
+        publisher
+            .register(&service(), vec![instance_on_port(port)])
+            .unwrap();
+        tokio::time::sleep(step).await;
+    }
+    assert_eq!(pusher.take(), [[4]]);
+
+    tokio::time::sleep(STORM_DELAY_MAX).await;
+    publisher.register(&service(), vec![instance_on_port(5)]).unwrap();
+    tokio::time::sleep(2 * MILLISECOND).await;
+    assert_eq!(pusher.take(), [[5]]);
 }

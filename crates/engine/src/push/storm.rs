@@ -1,0 +1,66 @@
+//! Detects a subscription storm: a fleet of clients starts, or fails over from another node.
+//!
+//! In a storm, most instance lists are superseded within milliseconds, and each client is due many lists. Batching a
+//! client's pushes then saves more time than it adds. At all other times, pushes are sent immediately.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// Time in which one subscription drains from the bucket. A storm thus needs more than 1,000 subscriptions per second.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(1);
+/// Bucket level above which there is a storm. It allows a burst of 1,000 subscriptions.
+const STORM_THRESHOLD: Duration = Duration::from_secs(1);
+/// Maximum delay of a push in a storm. Nacos delays every push by 500 ms.
+pub const STORM_DELAY_MAX: Duration = Duration::from_millis(150);
+
+/// A leaky bucket of new subscriptions. Does not read the clock.
+#[derive(Debug, Default)]
+pub(super) struct StormDetector {
+    /// When the bucket is empty, if no more subscriptions arrive.
+    empty_at: Option<Instant>,
+}
+
+impl StormDetector {
+    pub(super) fn record_subscription(&mut self, now: Instant) {
+        let level = self.level(now) + DRAIN_INTERVAL;
+        self.empty_at = Some(now + level.min(STORM_THRESHOLD + STORM_DELAY_MAX));
+    }
+
+    /// When the storm ends, if no more subscriptions arrive; `None` if there is no storm.
+    pub(super) fn storm_end(&self, now: Instant) -> Option<Instant> {
+        let level = self.level(now);
+        (level > STORM_THRESHOLD).then(|| now + (level - STORM_THRESHOLD))
+    }
+
+    fn level(&self, now: Instant) -> Duration {
+        self.empty_at
+            .map_or(Duration::ZERO, |empty_at| empty_at.saturating_duration_since(now))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock;
+
+    #[test]
+    fn burst_followed_by_steady_rate_is_no_storm() {
+        let (mut detector, start) = (StormDetector::default(), clock::now());
+        for elapsed_ms in std::iter::repeat_n(0, 1_000).chain(1..10_000) {
+            let now = start + Duration::from_millis(elapsed_ms);
+            detector.record_subscription(now);
+            assert_eq!(detector.storm_end(now), None);
+        }
+    }
+
+    #[test]
+    fn storm_of_any_size_ends_soon_after_its_last_subscription() {
+        let (mut detector, now) = (StormDetector::default(), clock::now());
+        for _ in 0..100_000 {
+            detector.record_subscription(now);
+        }
+        assert_eq!(detector.storm_end(now), Some(now + STORM_DELAY_MAX));
+        assert_eq!(detector.storm_end(now + STORM_DELAY_MAX), None);
+    }
+}
