@@ -129,8 +129,8 @@ pub trait Source: Read + Seek + Send {}
 
 impl<T: Read + Seek + Send> Source for T {}
 
-/// Where and how the content of an entry is stored. The index of the `zip` crate needs ten times as much memory, which
-/// matters with hundreds of thousands of configs.
+/// Where and how the content of a zip entry is stored. The index of the `zip` crate needs ten times as much
+/// memory, which matters with hundreds of thousands of configs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryLocation {
     /// Position of the first byte in the file.
@@ -167,7 +167,8 @@ impl EntryLocation {
 /// An open archive. The contents are read one at a time.
 pub struct Archive {
     source: Box<dyn Source>,
-    /// The configs with the locations of their contents. Shared, because there may be hundreds of thousands.
+    /// The configs with the locations of their contents. Reference-counted, because there may be hundreds of
+    /// thousands.
     configs: Arc<[(EntryLocation, ConfigDescriptor)]>,
     unrecognized: Vec<String>,
     /// Number of leading elements of `unrecognized` that are files in the archive. The remaining elements are the names
@@ -252,7 +253,7 @@ impl Archive {
         Arc::clone(&self.configs)
     }
 
-    /// Entries that are not configs or not in the manifest, and names in the manifest without an entry.
+    /// Entries that are not configs or not in the manifest, and names in the manifest without a zip entry.
     pub fn unrecognized_entries(&self) -> &[String] {
         &self.unrecognized
     }
@@ -281,7 +282,7 @@ impl Archive {
     }
 }
 
-/// Reads at most `bytes_max` bytes of an entry, regardless of its declared size.
+/// Reads at most `bytes_max` bytes of a zip entry, regardless of its declared size.
 fn read_entry(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> Result<Vec<u8>, String> {
     let method = place
         .method

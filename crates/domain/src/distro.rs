@@ -15,9 +15,9 @@
 //! whose digest differs. If a node is unreachable, the others thereby get its newest records from whichever node has
 //! them.
 //!
-//! **Grace period.** The records of a lost node are kept for [`GRACE_PERIOD_MS`] after any member last heard from it. The
-//! members exchange that time. Afterwards a node drops the records only if it is connected to a majority of the
-//! members. Otherwise it may itself be partitioned, and would drop healthy instances.
+//! **Grace period.** The records of a failed node are kept for [`GRACE_PERIOD_MS`] after any member last
+//! heard from it. The members exchange that time. Afterwards a node drops the records only if it is connected
+//! to a majority of the members. Otherwise it may itself be partitioned, and would drop healthy instances.
 //!
 //! This module is independent of sockets, wire formats, and the rules of the registry (`crate::naming`).
 

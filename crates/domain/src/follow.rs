@@ -4,22 +4,23 @@
 //! | Module | Responsibility |
 //! |---|---|
 //! | `three_way` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
-//! | `sync_base` | matching a stored sync base to a registry; also used by import and export |
+//! | `sync_base` | finding the last-synced state of a remote registry; also used by import and export |
 //! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
 //! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
-//! | `remote_copies` | creating and removing remote copies of local instances |
-//! | `local_copies` | creating and removing local copies of remote instances |
+//! | `remote_copies` | creating and removing remote mirrors of local instances |
+//! | `local_copies` | creating and removing local mirrors of remote instances |
 //! | `persistent` | copying and removing persistent instances |
 //! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
 //! | `consistency` | verifying that consumers get the same instances on both sides |
 //! | `new_names` | finding new names in a long list with few reads |
 //! | `poll_interval` | the delay between two comparisons |
-//! | `task` | the sync task and its records in the replicated state |
+//! | `task` | the registry sync task and its replicated per-object state |
 //!
-//! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *copy* is an
-//! ephemeral instance that the sync worker registers on one side for an application that is registered on the other. In
-//! *read-only* mode, the remote registry is another rnacos site and is never written to.
+//! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *mirrored
+//! instance* (`copy` in names) is an ephemeral instance that the registry sync worker registers on one side
+//! for an application that is registered on the other. In *read-only* mode, the remote registry is another
+//! rnacos site and is never written to.
 //!
 //! This module reads no clock and does no I/O. The caller passes complete lists of both sides. Nothing is decided
 //! without a complete list, so an unresponsive server never causes a removal.

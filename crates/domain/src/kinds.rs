@@ -33,7 +33,7 @@ macro_rules! kinds {
         }
 
         impl StoredKind {
-            /// All kinds.
+            /// All object kinds.
             pub const ALL: &[StoredKind] = &[$(StoredKind::$kind,)*];
 
             /// Returns the plural display name.
@@ -49,7 +49,7 @@ macro_rules! kinds {
 kinds! {
     /// The members of the cluster and its feature level.
     Membership: "members and feature level",
-    /// Recent proposals of each node, used to deduplicate commands.
+    /// Recent Raft proposals of each node, used to deduplicate commands.
     Session: "node sessions",
     /// A namespace other than the default one.
     Namespace: "namespaces",
@@ -73,13 +73,13 @@ kinds! {
     Instance: "persistent instances",
     /// Operator overrides for an instance, such as its weight.
     Override: "instance settings",
-    /// A proposal with its contents.
+    /// A proposed change that awaits or has completed review, with its content.
     Proposal: "proposals",
     /// A rule that requires approvals.
     ApprovalRule: "approval rules",
     /// How a namespace handles syntax errors.
     SyntaxRule: "syntax rules",
-    /// The color of a namespace, and the keys that may differ from other environments.
+    /// The color of a namespace, and its environment-specific config keys.
     NamespaceSetting: "namespace settings",
     /// The quota of a namespace or group.
     Quota: "quotas",
@@ -105,14 +105,15 @@ kinds! {
     Audit: "audit log entries",
     /// A distributed lock.
     Lock: "locks",
-    /// The sync task, its sync records, and the copies of remote instances.
+    /// The registry sync task, its per-object sync state, and the instances mirrored from the remote
+    /// registry.
     Follow: "synced registries",
 }
 
-/// Where the rows of a kind are stored.
+/// Where the rows of an object kind are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageLocation {
-    /// The rows are in these tables, except for rows whose key prefix belongs to another kind.
+    /// The rows are in these tables, except for rows whose key prefix belongs to another object kind.
     Tables(&'static [Table]),
     /// The rows are in these tables, under keys with this prefix.
     Prefix(&'static [Table], &'static str),
@@ -132,23 +133,23 @@ pub enum WriteAccess {
     Server,
 }
 
-/// The backups that contain a kind.
+/// The backups that contain an object kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackupInclusion {
-    /// All backups.
+    /// The data is included in every backup.
     All,
-    /// Only backups that include users, because the kind is personal data.
+    /// Only backups that include users, because the object kind is personal data.
     WithUsers,
-    /// No backups, because the kind is meaningful only in the cluster that wrote it.
+    /// No backups, because the object kind is meaningful only in the cluster that wrote it.
     None,
 }
 
-/// The part of a kind that a backup without secrets must omit.
+/// The part of an object kind that a backup without secrets must omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecretPart {
     /// No part is omitted. Secrets that users put into config content or metadata are not considered.
     None,
-    /// The described part of each row is omitted.
+    /// Only the secret field that the string describes is omitted from each row.
     Part(&'static str),
     /// All rows are omitted.
     Whole,
@@ -165,12 +166,13 @@ pub enum WebhookTopic {
     Administration,
 }
 
-/// Whether approval rules apply to a kind.
+/// Whether approval rules apply to an object kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApprovalScope {
     /// Approval rules apply.
     Yes,
-    /// Only rules that explicitly name the group apply, because applications write this kind automatically.
+    /// Only rules that explicitly name the group apply, because applications write this object kind
+    /// automatically.
     IfNamed,
     /// Approval rules do not apply.
     No,
@@ -201,7 +203,7 @@ use StoredKind::{
 };
 
 impl StoredKind {
-    /// Returns where the rows of this kind are stored.
+    /// Returns where the rows of this object kind are stored.
     pub fn storage_location(self) -> StorageLocation {
         use StorageLocation::{Groups, Prefix, Tables};
         use tables as t;
@@ -244,7 +246,7 @@ impl StoredKind {
         }
     }
 
-    /// Whether this kind is namespaced rather than cluster-scoped.
+    /// Whether this object kind is namespaced rather than cluster-scoped.
     pub fn is_namespaced(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
@@ -254,8 +256,8 @@ impl StoredKind {
         }
     }
 
-    /// Returns who may change this kind; for a proposal, who may publish it. Changing the color of a namespace requires
-    /// an administrator.
+    /// Returns who may change this object kind; for a proposal, who may publish it. Changing the color of a
+    /// namespace requires an administrator.
     pub fn write_access(self) -> WriteAccess {
         match self {
             Config | Variant | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
@@ -268,7 +270,7 @@ impl StoredKind {
         }
     }
 
-    /// Returns the audit log actions that record changes to this kind.
+    /// Returns the audit log actions that record changes to this object kind.
     pub fn audit_actions(self) -> &'static [Action] {
         use Action as A;
         match self {
@@ -318,12 +320,12 @@ impl StoredKind {
                 A::FollowFinish,
             ],
             Audit => &[A::AuditLost],
-            // The server or applications write these kinds during normal operation.
+            // The server or applications write these object kinds during normal operation.
             Membership | Session | History | Instance | SigningSecret | Lock => &[],
         }
     }
 
-    /// Returns the webhook topic for changes to this kind; `None` if they are not audited.
+    /// Returns the webhook topic for changes to this object kind; `None` if they are not audited.
     pub fn topic(self) -> Option<WebhookTopic> {
         match self {
             Config | Variant | McpServer | Agent => Some(WebhookTopic::Config),
@@ -335,7 +337,7 @@ impl StoredKind {
         }
     }
 
-    /// Returns which backups contain this kind.
+    /// Returns which backups contain this object kind.
     pub fn backup_inclusion(self) -> BackupInclusion {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
@@ -348,14 +350,14 @@ impl StoredKind {
         }
     }
 
-    /// Returns the part of this kind that a backup without secrets omits.
+    /// Returns the part of this object kind that a backup without secrets omits.
     pub fn secret_part(self) -> SecretPart {
         match self {
             // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
             Token | SigningSecret | Webhook => SecretPart::Whole,
             User => SecretPart::Part("password hash"),
             Follow => SecretPart::Part("password"),
-            // Version 0.3 wrote the credentials into change reasons.
+            // rnacos 0.3 wrote the credentials of a synced registry into change reasons.
             History | Audit => SecretPart::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
@@ -363,7 +365,8 @@ impl StoredKind {
         }
     }
 
-    /// Whether approval rules apply to this kind. They also cover deleting a namespace and relaxing a rule.
+    /// Whether approval rules apply to this object kind. They also cover deleting a namespace and relaxing a
+    /// rule.
     pub fn approval_scope(self) -> ApprovalScope {
         match self {
             Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,
@@ -402,7 +405,7 @@ impl StoredKind {
             NamespaceSetting => count(
                 crate::namespace::ENVIRONMENT_SPECIFIC_KEYS_MAX,
                 "config keys marked as environment-specific per namespace",
-                "remove a config key from the list",
+                "unmark an environment-specific config key",
             ),
             Follow => CountLimit::Fixed("one"),
             History => {
@@ -455,8 +458,8 @@ impl StoredKind {
         }
     }
 
-    /// Returns the kind of a row; `None` for a table unknown to this version. Rows of MCP servers and agents are
-    /// reported as configs; see [`StoredKind::from_config_group`].
+    /// Returns the object kind of a row; `None` for a table unknown to this version. Rows of MCP servers and
+    /// agents are reported as configs; see [`StoredKind::from_config_group`].
     pub fn from_row(table: Table, key: &[u8]) -> Option<StoredKind> {
         let mut owner = None;
         for &kind in StoredKind::ALL {
@@ -473,7 +476,7 @@ impl StoredKind {
         owner
     }
 
-    /// Returns the kind of the row with this name in the switches table.
+    /// Returns the object kind of the row with this name in the switches table.
     pub fn from_switch_name(name: &str) -> StoredKind {
         StoredKind::from_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
     }
@@ -483,7 +486,7 @@ impl StoredKind {
         StoredKind::from_config_group(group) != Config
     }
 
-    /// The kind that the configs of this group belong to.
+    /// The object kind that the configs of this group belong to.
     pub fn from_config_group(group: &str) -> StoredKind {
         let has_group = |kind: &StoredKind| matches!(kind.storage_location(), StorageLocation::Groups(groups) if groups.contains(&group));
         StoredKind::ALL.iter().copied().find(has_group).unwrap_or(Config)

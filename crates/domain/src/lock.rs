@@ -11,7 +11,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-// These limits are part of the log format, as are those in `state.rs`.
+// These limits are part of the Raft log format, as are those in `state.rs`.
 
 /// Maximum number of locks that are held or waited for.
 pub const LOCKS_MAX: usize = 100_000;
@@ -32,7 +32,7 @@ pub enum Kind {
 }
 
 impl LockEdit {
-    /// The lock that a client's edit affects; `None` for lease expiry, which affects several.
+    /// The lock that a client's operation affects; `None` for lease expiry, which affects several.
     pub fn lock_key(&self) -> Option<&LockKey> {
         match self {
             LockEdit::Acquire { lock, .. }
@@ -164,8 +164,8 @@ pub enum LockEdit {
         /// Owner ID of the waiting client.
         owner: Box<str>,
     },
-    /// Ends leases, waits and offers that have expired. Each is identified by the log index at which it began or was
-    /// last renewed.
+    /// Ends expired leases, queue waits, and offers of a free lock to the first waiter. Each is identified by
+    /// the log index at which it began or was last renewed.
     Expire(Vec<(LockKey, u64)>),
 }
 
@@ -189,13 +189,13 @@ pub enum LockOutcome {
         /// The remaining hold count; 0 if the client no longer holds the lock.
         count: u32,
     },
-    /// The edit was applied.
+    /// The lock operation was applied.
     Done,
-    /// The edit was rejected and nothing changed.
+    /// The lock operation was rejected and nothing changed.
     Refused(LockRejection),
 }
 
-/// Reason why an edit is rejected.
+/// Reason why a lock operation is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum LockRejection {
     /// Another client holds the lock or is the next to get it.

@@ -41,7 +41,7 @@ pub struct NamespaceData {
     pub name: String,
     /// Description of the namespace; may be empty.
     pub description: String,
-    /// Time on the proposer's clock, as Unix time in milliseconds.
+    /// Time on the proposing node's clock, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
@@ -142,7 +142,7 @@ impl Namespaces {
     /// Creates a namespace.
     ///
     /// # Errors
-    /// The request is rejected and nothing changes.
+    /// See [`NamespaceError`]; nothing is changed.
     pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
             return Err(NamespaceError::BuiltIn);
@@ -166,7 +166,7 @@ impl Namespaces {
     /// Changes the name and description of a namespace.
     ///
     /// # Errors
-    /// The request is rejected and nothing changes.
+    /// See [`NamespaceError`]; nothing is changed.
     pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
             return Err(NamespaceError::BuiltIn);
@@ -181,7 +181,7 @@ impl Namespaces {
     /// Deletes a namespace; configs and services in it remain.
     ///
     /// # Errors
-    /// The request is rejected and nothing changes.
+    /// See [`NamespaceError`]; nothing is changed.
     pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceError> {
         if id.is_default() {
             return Err(NamespaceError::BuiltIn);
@@ -205,13 +205,13 @@ pub const ENVIRONMENT_SPECIFIC_KEYS_MAX: usize = 200;
 pub enum Colour {
     /// Typically used for production.
     Red,
-    /// Orange.
+    /// Marks the namespace orange in the console.
     Orange,
-    /// Green.
+    /// Marks the namespace green in the console.
     Green,
-    /// Blue.
+    /// Marks the namespace blue in the console.
     Blue,
-    /// Purple.
+    /// Marks the namespace purple in the console.
     Purple,
 }
 

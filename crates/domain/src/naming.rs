@@ -3,9 +3,9 @@
 //! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
 //! - Each node changes only its own records, so two nodes never change the same one. The [`Origin`] of a record is the
 //!   node that wrote it, plus a boot number that increases with each start of that node's registry.
-//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A stamp is the
-//!   logical timestamp of the client's operation. Nodes exchange their clock values and advance to the highest one, so
-//!   stamps from different nodes are comparable.
+//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A
+//!   timestamp is the logical time of the client's operation. Nodes exchange their clock values and advance
+//!   to the highest one, so timestamps from different nodes are comparable.
 //! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
 //!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
 //!   sent all records of that bucket ([`BucketPage`]).

@@ -29,12 +29,12 @@ use rate_limiter::GcraLimiter;
 
 /// Maximum time that a request is delayed. SDKs time out after 3 s.
 pub const WAIT_MAX: Duration = Duration::from_secs(2);
-/// Cost of a write. A read costs 1.
+/// Rate-limiting cost of a write request. A read costs 1.
 pub const WRITE_COST: u32 = 5;
 /// A response is charged one cost unit (one read) for each full block of this many bytes.
 pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
-/// Burst allowance of a limit: the requests allowed for this duration may pass without delay.
+/// Burst allowance of a client limit: the requests allowed for this duration may pass without delay.
 const LIMIT_BURST: Duration = Duration::from_secs(10);
 /// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
 /// delayed until an entry is free.
@@ -66,9 +66,9 @@ pub struct Request<'a> {
 /// Reason why a request does not start immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ThrottleReason {
-    /// The node is under pressure, and the client has used up its quota.
+    /// The node is overloaded, and the client has used up its quota.
     Pressure,
-    /// The request exceeds the limit with this ID.
+    /// The request exceeds the client limit with this ID.
     Limit(u32),
 }
 
@@ -98,14 +98,14 @@ pub enum AdmissionDecision {
 #[derive(Debug, Default)]
 pub struct AdmissionController {
     fair_share: FairShareThrottle,
-    /// The limits with their IDs and parsed addresses.
+    /// The client limits with their IDs and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
     /// For each limit and client: the rate limiters for all requests and for writes.
     rate_limiters: HashMap<(u32, Client), [GcraLimiter; 2]>,
 }
 
 impl AdmissionController {
-    /// True while the node is under pressure.
+    /// True while the node throttles clients because of overload.
     pub fn is_under_pressure(&self) -> bool {
         self.fair_share.is_under_pressure()
     }
@@ -184,7 +184,7 @@ impl AdmissionController {
         verdict
     }
 
-    /// Calls `look` for each rate of each limit that applies to the request.
+    /// Calls `look` for each rate of each client limit that applies to the request.
     fn for_each_rate_limiter(
         &mut self,
         request: &Request<'_>,

@@ -92,7 +92,7 @@ pub struct ScheduledTime {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Schedule {
-    /// The scheduled time.
+    /// When the proposal is to be published.
     #[serde(flatten)]
     pub time: ScheduledTime,
     /// The user who scheduled the proposal, and who must have permission to publish it at that time.
@@ -119,7 +119,7 @@ pub struct Proposal {
     pub opened_ms: i64,
     /// The configs that the proposal changes, or one prompt or skill.
     pub configs: Vec<ProposedChange>,
-    /// The rules that the proposal sets, if it changes no configs.
+    /// The approval rules that the proposal sets, if it changes no configs.
     pub rules: Option<ProposedRules>,
     /// For a proposal that sets rules: the rules at the time it was opened. It cannot be published if they have changed
     /// since.
@@ -158,7 +158,7 @@ pub struct Proposal {
 pub struct ProposedRules {
     /// The namespace; `public` for the default one.
     pub namespace_id: String,
-    /// All rules of the namespace.
+    /// All approval rules of the namespace.
     pub rules: Vec<Rule>,
 }
 

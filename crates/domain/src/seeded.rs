@@ -1,4 +1,4 @@
-//! Deliberate bugs (feature `seeded-bugs`), which the test harness must detect.
+//! Injected bugs (feature `seeded-bugs`), which the test harness must detect.
 //!
 //! `jepsen seeded` starts servers with one of these bugs at a time and succeeds only if the chaos tests detect each of
 //! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug can be
@@ -7,7 +7,7 @@
 //! `src/service/base/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked where
 //! they take effect.
 
-/// A deliberate bug. Each description begins with the value for `SEEDED_BUG`.
+/// A bug that can be injected for testing. Each description begins with the value for `SEEDED_BUG`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     /// `stale-read`: a node serves linearizable reads from its own state, without contacting the leader. (The similar
@@ -85,7 +85,7 @@ pub enum Bug {
     ClockTrusted,
 }
 
-/// Every bug by the value of `SEEDED_BUG`.
+/// All injectable bugs, each with the value of `SEEDED_BUG` that selects it.
 #[cfg(feature = "seeded-bugs")]
 const BUGS_BY_NAME: &[(&str, Bug)] = &[
     ("stale-read", Bug::StaleRead),
@@ -154,11 +154,11 @@ pub fn publish_time_skew_ms() -> i64 {
     i64::from(is_enabled(Bug::AppliedApart) && is_second())
 }
 
-/// Enables the bugs of the raft core.
+/// Does nothing, because this build has no injected Raft bugs.
 #[cfg(not(feature = "seeded-bugs"))]
 pub const fn enable_in_raft(_config: &mut raft::Config) {}
 
-/// Enables the bugs of the raft core.
+/// Enables the injected Raft bug that `SEEDED_BUG` selects, if any.
 #[cfg(feature = "seeded-bugs")]
 pub fn enable_in_raft(config: &mut raft::Config) {
     let chosen = selected_bug();

@@ -80,9 +80,9 @@ pub const FEATURE_LEVEL_MAX: u32 = 5;
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 
-// The results of commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in `command.rs`
-// and `dedup.rs`. They are part of the log format: a node with another value would end up with different tables. So
-// they can only change together with a new feature level (`tests/limits.rs`).
+// The results of commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in
+// `command.rs` and `dedup.rs`. They are part of the Raft log format: a node with another value would end up
+// with different tables. So they can only change together with a new feature level (`tests/limits.rs`).
 
 /// Maximum length of a config's table key in bytes. Valid names are far shorter.
 pub const KEY_BYTES_MAX: usize = 4_096;
@@ -111,8 +111,8 @@ pub struct State {
     supported: u32,
     /// The last applied entry. The next one must continue the chain of checksums from here.
     applied: LogBase,
-    /// Config keys with a history but no stable version. For all other keys, a write needs no lookup of the history
-    /// head.
+    /// Config keys with a history but no stable version. For all other keys, a write needs no table lookup to
+    /// find its range of history rows.
     orphans: OrphanedHistories,
     /// Digest of the state as of the last applied entry, compared between nodes.
     digest: Digest,
@@ -218,7 +218,7 @@ impl State {
         &self.reader
     }
 
-    /// The tables, for views and syncs that run in parallel with applying.
+    /// Returns the storage tables, so that they can be read and flushed while entries are being applied.
     pub fn tables(&self) -> &Tables {
         &self.tables
     }
@@ -408,7 +408,7 @@ impl LoadedState {
             let (node, outcomes) = rows::read_outcome_block(&key, row)?;
             for (counter, outcome) in outcomes {
                 if !sessions.restore_outcome(node, counter, outcome) {
-                    let why = format!("a command result of node {node} has no session");
+                    let why = format!("a stored command result of node {node} has no deduplication session");
                     return Err(RowError {
                         table: "outcomes",
                         why,

@@ -30,7 +30,7 @@ pub enum AccessDenied {
     /// An administrator has locked the user.
     #[error("the user is locked: contact an administrator")]
     Locked,
-    /// The name of an external account belongs to another user.
+    /// The username of an external account belongs to another user.
     #[error(
         "another user has the same name as your external account: ask an administrator to link the two accounts"
     )]
@@ -41,7 +41,8 @@ pub enum AccessDenied {
     /// Human users must log in with external accounts, and this user has a local password.
     #[error("local passwords are for applications only: log in with your SSO or LDAP account")]
     OnlyForApplications,
-    /// The roles of an external account have changed, and the change cannot be stored now.
+    /// The roles of an external account have changed, and the change cannot be committed to the Raft log
+    /// right now.
     #[error("the cluster cannot store your login right now: try again later")]
     NotStored,
     /// The node is starting and has not loaded the users yet.

@@ -14,14 +14,14 @@ use crate::model::wildcard::matches;
 /// The role with all permissions.
 pub const ADMINISTRATOR_ROLE: &str = "ROLE_ADMIN";
 
-/// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps (the names
-/// are reference-counted), which takes about 1 ms at this size.
+/// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps
+/// of the user directory (the names are reference-counted), which takes about 1 ms at this size.
 pub const ENTRIES_MAX: usize = 50_000;
 
 /// Maximum length in bytes of the name of a user or role, and of a resource.
 pub const NAME_BYTES_MAX: usize = 512;
 
-/// A user.
+/// A user account: its credentials and lock status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     /// Hash of the password.
@@ -166,7 +166,7 @@ pub enum DirectoryEdit {
     },
 }
 
-/// Reason why an edit is rejected. Nothing was changed.
+/// Reason why a change to users, roles or permissions is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DirectoryError {
     /// The user, binding or secret already exists.
@@ -198,7 +198,7 @@ pub enum DirectoryError {
     NotInitialized,
 }
 
-/// New value of one stored row. All rows together make up the directory.
+/// A change to one stored user, role binding, permission, token or authentication setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirectoryChange {
     /// The new data of a user; `None` for a deleted one.
@@ -268,7 +268,7 @@ pub struct Directory {
 type NamesById = HashMap<Arc<str>, Arc<str>>;
 
 impl Directory {
-    /// Computes the changes that result from `edit`, whose log entry has this index.
+    /// Computes the row changes that result from `edit`. `index` is the index of its Raft log entry.
     ///
     /// # Errors
     /// See [`DirectoryError`].
@@ -388,7 +388,8 @@ impl Directory {
         if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
             return Vec::new();
         }
-        // Without an administrator there are no tokens, and the set-up code in the logs depends on the secret.
+        // Without an administrator there are no tokens, and the logged setup code is derived from the signing
+        // secret.
         let is_replaced = self.initialized || self.secret.is_none();
         let before = self.secret.as_ref().filter(|_| is_replaced);
         let after = self.secrets.with_change_applied(change, before, index);
@@ -533,7 +534,7 @@ impl Directory {
         }
     }
 
-    /// Log index of the last change. 0 until the first change at feature level 5.
+    /// Log index of the last change to users or permissions. 0 until the first change at feature level 5.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -668,7 +669,7 @@ impl Directory {
         self.token(token_name_from_user_name(named))
     }
 
-    /// API tokens by name.
+    /// Returns all API tokens with their names.
     pub fn tokens(&self) -> impl Iterator<Item = (&str, &ApiToken)> {
         let sorted: BTreeMap<_, _> = self.tokens.iter().collect();
         sorted
@@ -676,7 +677,7 @@ impl Directory {
             .map(|(name, token)| (name.as_ref(), token.as_ref()))
     }
 
-    /// Users by name.
+    /// Returns all users with their names.
     pub fn users(&self) -> impl Iterator<Item = (&str, &User)> {
         self.users
             .iter()
@@ -767,7 +768,6 @@ fn update_set_membership<T: Ord + Clone>(
     }
 }
 
-/// The changes that create the first administrator.
 fn first_administrator_changes(user: &str, password: &PasswordHash, index: u64) -> Vec<DirectoryChange> {
     vec![
         DirectoryChange::User(user.into(), Some(User::new(password.clone(), index))),

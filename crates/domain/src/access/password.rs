@@ -4,10 +4,11 @@ use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-/// Cost of a new hash, as a power of two: about 50 ms on one core. Nacos uses the same value.
+/// The bcrypt cost of a new password hash, as a power of two: about 50 ms on one core. Nacos uses the same
+/// value.
 const BCRYPT_COST: u32 = 10;
 
-/// Maximum cost of a hash from another registry: about a second on one core.
+/// Maximum bcrypt cost of an imported password hash: about a second on one core.
 const IMPORTED_COST_MAX: u32 = 14;
 
 /// Maximum length of a password in bytes. bcrypt ignores additional bytes, so longer passwords are rejected instead of
@@ -93,7 +94,7 @@ impl PasswordHash {
         PasswordHash(Box::default())
     }
 
-    /// Checks a hash from another registry.
+    /// Validates a password hash that is imported from another registry.
     ///
     /// # Errors
     /// The value is not a bcrypt hash, or its cost would make logins too slow.

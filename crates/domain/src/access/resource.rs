@@ -85,8 +85,8 @@ impl Kind {
     }
 }
 
-/// The resource of a request. A field that is `None` stands for all values, and only a permission that covers all of
-/// them matches.
+/// The resource that a request accesses. A field that is `None` means "all values", and matches only a
+/// permission that covers all values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
     /// Namespace ID; empty for the default namespace.
@@ -166,7 +166,8 @@ impl fmt::Display for Resource<'_> {
     }
 }
 
-/// Normalises a pattern for storage: older Nacos versions write the default namespace as an empty string.
+/// Normalises a permission pattern for storage: older Nacos versions write the default namespace as an empty
+/// string.
 pub(super) fn normalize_pattern(pattern: &str) -> String {
     match pattern.strip_prefix(':') {
         Some(rest) => format!("{}:{rest}", NamespaceId::PUBLIC),

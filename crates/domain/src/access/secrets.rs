@@ -13,13 +13,13 @@
 
 use std::sync::Arc;
 
-/// Maximum number of configured secrets that the cluster stores. Part of the log format.
+/// Maximum number of configured secrets that the cluster stores. Part of the Raft log format.
 pub const CONFIGURED_SECRETS_MAX: usize = 8;
 
-/// Maximum number of retired secrets; above this limit, the oldest are dropped. Part of the log format.
+/// Maximum number of retired secrets; above this limit, the oldest are dropped. Part of the Raft log format.
 const FORMER_SECRETS_MAX: usize = 16;
 
-/// Maximum length of a secret in bytes.
+/// Maximum length of a signing secret in bytes.
 pub const SECRET_LENGTH_MAX: usize = 4_096;
 
 /// Token signing secrets other than the one that the cluster generated. All are base64-encoded.
@@ -45,7 +45,8 @@ pub struct FormerSecret {
     pub until_s: u64,
 }
 
-/// A change of the stored secrets, proposed by a node whose settings or cluster name differ from the state.
+/// A change of the stored secrets, proposed by a node whose settings or cluster name differ from the
+/// replicated state.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretsChange {
     /// Name of the cluster.
@@ -59,7 +60,7 @@ pub struct SecretsChange {
 }
 
 impl TokenSecrets {
-    /// Returns whether the state already matches this cluster name and these configured secrets.
+    /// Returns whether the replicated state already matches this cluster name and these configured secrets.
     pub fn is_up_to_date(&self, cluster: &str, set: &[Box<str>]) -> bool {
         *self.cluster == *cluster
             && self
@@ -74,8 +75,8 @@ impl TokenSecrets {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
-    /// Returns the secrets after applying a change from the log entry with this index. `created` is the current cluster
-    /// secret, if the change replaces it.
+    /// Returns the signing secrets after applying a change from the log entry with this index. `created` is
+    /// the current cluster secret, if the change replaces it.
     pub(super) fn with_change_applied(
         &self,
         change: &SecretsChange,
@@ -126,7 +127,7 @@ impl TokenSecrets {
     }
 }
 
-/// Redacts the secrets.
+/// Redacts the signing secrets.
 impl std::fmt::Debug for TokenSecrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (set, former) = (self.configured.len(), self.former.len());
@@ -138,7 +139,7 @@ impl std::fmt::Debug for TokenSecrets {
     }
 }
 
-/// Redacts the secrets.
+/// Redacts the signing secrets.
 impl std::fmt::Debug for SecretsChange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
@@ -156,7 +157,7 @@ mod tests {
 
     const GRACE_PERIOD_END_S: u64 = 500;
 
-    /// The secrets after a change, where `created` is the current cluster secret.
+    /// The signing secrets after a change, where `created` is the current cluster secret.
     fn secrets_after_change(
         before: &TokenSecrets,
         cluster: &str,
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn toggling_setting_keeps_secret_count_bounded() {
+    fn toggling_configured_secret_keeps_secret_count_bounded() {
         let mut secrets = TokenSecrets::default();
         for turn in 0..100 {
             let created = format!("made {turn}");

@@ -10,7 +10,7 @@ use sha2::{Sha256, Sha384, Sha512};
 use super::jwt::{self, Jwt};
 use super::renewal::ConsoleSessionClaims;
 
-/// Minimum length of a secret in bytes.
+/// Minimum length of a signing secret in bytes.
 const SECRET_BYTES_MIN: usize = 32;
 
 /// Secrets from the documentation and old default settings of Nacos. Anyone could sign tokens with them.
@@ -58,20 +58,20 @@ pub enum TokenError {
     Expired,
 }
 
-/// Reason why a secret cannot be used.
+/// Reason why a signing secret cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// The secret is not valid base64.
-    #[error("the secret is not valid base64 (generate one with: openssl rand -base64 32)")]
+    /// The signing secret is not valid base64.
+    #[error("the token signing secret is not valid base64 (generate one with: openssl rand -base64 32)")]
     Encoding,
-    /// The secret is too short and could be guessed.
+    /// The signing secret is too short and could be guessed.
     #[error(
-        "the secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)"
+        "the token signing secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)"
     )]
     Short,
-    /// The secret is publicly known.
+    /// The signing secret is publicly known.
     #[error(
-        "the secret is published in the Nacos documentation, so anyone can sign tokens with it (generate one with: \
+        "the signing secret is published in the Nacos documentation, so anyone can sign tokens with it (generate one with: \
          openssl rand -base64 32)"
     )]
     WellKnown,
@@ -175,7 +175,7 @@ impl SigningKey {
         if WELL_KNOWN_SECRETS.contains(&bytes.as_slice()) {
             return Err(KeyError::WellKnown);
         }
-        // Nacos chooses the algorithm by the length of the secret in the same way.
+        // Nacos chooses the algorithm by the length of the signing secret in the same way.
         let key = match bytes.len() {
             0 => return Err(KeyError::Encoding),
             1..SECRET_BYTES_MIN => return Err(KeyError::Short),

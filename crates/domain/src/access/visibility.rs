@@ -63,7 +63,7 @@ impl VisibilityFilter {
         VisibilityFilter(Some(vec![pattern.into()]))
     }
 
-    /// Returns whether there is no restriction.
+    /// Returns whether the caller may see every resource.
     pub fn is_unrestricted(&self) -> bool {
         self.0.is_none()
     }

@@ -24,13 +24,13 @@ pub const AGENT_TAG: &str = "nacos.internal.config=agent";
 pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
 /// Group of the services whose instances are the endpoints of an agent version.
 pub const AGENT_ENDPOINT_GROUP: &str = "agent-endpoints";
-/// Maximum length of a name, in characters.
+/// Maximum length of an agent name, in characters.
 pub const NAME_MAX: usize = 64;
 
 /// Prefix of the metadata keys of an endpoint.
 const ENDPOINT_METADATA_PREFIX: &str = "__nacos.agent.endpoint.";
 
-/// Prefix of an encoded name.
+/// Prefix that marks an escaped agent name in a Data ID.
 const ENCODED_NAME_PREFIX: &str = "____:";
 
 /// Fields shared by all versions of an agent.
@@ -56,7 +56,7 @@ fn is_plain_name_character(character: char) -> bool {
     character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':')
 }
 
-/// Encodes any name. [`unescape`] is the inverse.
+/// Escapes an agent name unconditionally. [`unescape`] is the inverse.
 pub(super) fn escape(name: &str) -> String {
     let mut encoded = String::from(ENCODED_NAME_PREFIX);
     for character in name.chars() {
@@ -69,7 +69,7 @@ pub(super) fn escape(name: &str) -> String {
     encoded
 }
 
-/// The inverse of [`escape`].
+/// Decodes an agent name that was encoded by [`escape`].
 pub(super) fn unescape(encoded: &str) -> Option<String> {
     let mut parts = encoded.strip_prefix(ENCODED_NAME_PREFIX)?.split('_');
     let mut name = parts.next()?.to_owned();
@@ -81,21 +81,21 @@ pub(super) fn unescape(encoded: &str) -> Option<String> {
     (escape(&name) == encoded).then_some(name)
 }
 
-/// Data ID of a card.
+/// Data ID of an agent card.
 pub fn card_data_id(name: &str, version: &str) -> String {
     format!("{}-{version}", encode_agent_name(name))
 }
 
-/// Name of the service that contains the endpoints of a version.
+/// Name of the service that contains the endpoints of an agent version.
 pub fn service_name(name: &str, version: &str) -> String {
     format!("{}::{version}", encode_agent_name(name))
 }
 
-/// Reason why a card is rejected.
+/// Reason why an agent card is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidAgentCard {
     /// A field is missing. Nacos clients parse the field name in the message, and for some fields resend the
-    /// card in the old format.
+    /// agent card in the old format.
     #[error("Required parameter 'agentCard.{0}' is not present")]
     Missing(&'static str),
     /// The name is invalid.
@@ -115,7 +115,8 @@ pub fn check_name(name: &str) -> Result<(), InvalidAgentCard> {
     Ok(())
 }
 
-/// Validates and normalises a card: the result has both formats, and missing strings and lists are set to empty.
+/// Validates and normalises an agent card: the result has both formats, and missing strings and lists are set
+/// to empty.
 ///
 /// # Errors
 /// A required field is missing.
@@ -140,7 +141,7 @@ pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
     Ok(card)
 }
 
-/// The interfaces of a card in A2A 1.0 format, the preferred one first.
+/// The interfaces of an agent card in A2A 1.0 format, the preferred one first.
 fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
     let supported = array_field(card, "supportedInterfaces")
         .iter()
@@ -328,9 +329,9 @@ impl Endpoint {
     }
 }
 
-/// Replaces the endpoints of a card with the registered ones, if there are any. The first one with the preferred
-/// transport becomes the preferred endpoint: clients compare cards every ten seconds, so the choice must be stable.
-/// `endpoints` must be sorted.
+/// Replaces the endpoints of an agent card with the registered ones, if there are any. The first endpoint
+/// with the preferred transport becomes the preferred endpoint: clients compare cards every ten seconds, so
+/// the choice must be stable. `endpoints` must be sorted.
 pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
     let mut all: Vec<_> = endpoints
         .iter()
@@ -350,7 +351,7 @@ pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
     }
 }
 
-/// Field that marks the latest version.
+/// Name of the JSON field that marks the latest version of an agent.
 const LATEST_FIELD: &str = "latest";
 
 /// The fields shared by all versions of an agent, and the list of versions.
@@ -358,7 +359,8 @@ const LATEST_FIELD: &str = "latest";
 pub struct AgentSummary(pub Object);
 
 impl AgentSummary {
-    /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
+    /// Parses an agent summary. `None` if it is not an object with a name, which can happen after a manual
+    /// edit.
     pub fn parse(content: &[u8]) -> Option<AgentSummary> {
         summary::read(content).map(AgentSummary)
     }
@@ -384,7 +386,7 @@ impl AgentSummary {
         string_field(&self.0, "registrationType")
     }
 
-    /// Adds or updates a version. It becomes the latest if it is the first or if `as_latest` is set.
+    /// Adds or updates an agent version. It becomes the latest if it is the first or if `as_latest` is set.
     pub fn release_version(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
         let version = string_field(card, "version").unwrap_or_default().to_owned();
         let as_latest = as_latest || self.versions().next().is_none();
@@ -410,8 +412,8 @@ impl AgentSummary {
         self.mark_latest();
     }
 
-    /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
-    /// version remains.
+    /// Removes an agent version. If it was the latest, the highest remaining one becomes the latest. Returns
+    /// whether any version remains.
     pub fn remove_version(&mut self, version: &str) -> bool {
         let was_latest = string_field(&self.0, "latestPublishedVersion") == Some(version);
         let is_any_left = summary::remove_version(&mut self.0, version, LATEST_FIELD);
@@ -426,7 +428,7 @@ impl AgentSummary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// Serializes the summary as config content.
+    /// Serializes the agent summary as config content.
     pub fn to_config_content(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }

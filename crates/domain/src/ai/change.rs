@@ -17,8 +17,8 @@ pub struct VersionChange {
 }
 
 impl VersionChange {
-    /// Finds the single version that was added or changed state, or else the single deleted one. `None` if there are
-    /// none or several.
+    /// Finds the one version of a prompt or skill that was added, changed state or, failing that, was
+    /// deleted. Returns `None` unless there is exactly one.
     pub fn from_resource_diff(before: &Resource, after: &Resource) -> Option<VersionChange> {
         let state_before = |version: &str| before.version(version).map(|stored| stored.state);
         let mut changed: Vec<_> = after
@@ -43,7 +43,7 @@ impl VersionChange {
         })
     }
 
-    /// Parses the `Display` output.
+    /// Parses a version change from the text stored in the audit log (its `Display` output).
     pub fn parse(text: &str) -> Option<VersionChange> {
         let (version, word) = text.rsplit_once(' ')?;
         let states = [State::Draft, State::Online, State::Offline];
@@ -55,7 +55,7 @@ impl VersionChange {
     }
 }
 
-/// This format is stored in audit log rows, so it is part of the log format.
+/// This format is stored in audit log rows, so it is part of the Raft log format.
 impl fmt::Display for VersionChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(

@@ -30,9 +30,9 @@ pub struct AiResourceSettings {
     pub description: Box<str>,
     /// Search tags.
     pub tags: Vec<Box<str>>,
-    /// Whether the resource is publicly readable.
+    /// Whether the prompt or skill is publicly readable.
     pub is_public: bool,
-    /// Whether an operator has disabled the resource.
+    /// Whether an operator has disabled the prompt or skill.
     pub is_disabled: bool,
 }
 
@@ -61,7 +61,7 @@ pub struct ExportedAiVersion {
     pub message: String,
     /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// MD5 of the content, if the source lists it.
+    /// MD5 of the content, if the source registry reports it.
     #[serde(skip)]
     pub md5: Option<Md5>,
     /// The stored content; empty until it has been fetched.
@@ -102,7 +102,7 @@ impl ExportedAiVersion {
         match self.kind {
             Kind::Prompt => match Prompt::from_json(&self.content) {
                 Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
-                Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
+                Ok(_) => Err(format!("the prompt template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
             Kind::Skill => match Skill::from_zip(&self.content) {
@@ -151,8 +151,8 @@ impl std::fmt::Display for ExportedAiVersion {
 }
 
 impl Resource {
-    /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if the resource does
-    /// not have that version.
+    /// Lists the properties in which the stored version differs from the exported version `copy`, whose
+    /// content has the given MD5. Returns `None` if that version is not stored.
     pub fn differences(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self

@@ -32,13 +32,14 @@ pub const MCP_SERVER_GROUP: &str = "mcp-server";
 pub const MCP_TOOLS_GROUP: &str = "mcp-tools";
 /// Config group of the resource specifications.
 pub const MCP_RESOURCES_GROUP: &str = "mcp-resources";
-/// Group of the services whose instances serve a version.
+/// Group of the services whose instances serve an MCP server version.
 pub const MCP_ENDPOINT_GROUP: &str = "mcp-endpoints";
 /// Tag of all configs that store MCP servers.
 pub const MCP_CONFIG_TAG: &str = "nacos.internal.config=mcp";
-/// Metadata key that marks a service which the registry created for a direct address and deletes with its version.
+/// Metadata key that marks a service which the registry created for a direct address and deletes with its MCP
+/// server version.
 pub const GENERATED_SERVICE_METADATA_KEY: &str = "__nacos.ai.mcp.service__";
-/// Instance metadata key for the version that the instance serves.
+/// Instance metadata key for the MCP server version that the instance serves.
 pub const INSTANCE_VERSION_KEY: &str = "_mcp_server_version";
 
 /// Server fields that are computed for each response, and therefore not stored.
@@ -51,12 +52,12 @@ pub const COMPUTED_FIELDS: [&str; 6] = [
     "toolSpec",
 ];
 
-/// Summary field that an operator uses to disable the server.
+/// Summary field that an operator uses to disable the MCP server.
 pub const ENABLED_FIELD: &str = "enabled";
 
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
-/// Fields that a summary copies from the most recently published version.
+/// Fields that an MCP server summary copies from the most recently published version.
 const SHARED_FIELDS: [&str; 10] = [
     "name",
     "protocol",
@@ -70,28 +71,28 @@ const SHARED_FIELDS: [&str; 10] = [
     "capabilities",
 ];
 
-/// Data ID of a server's summary.
+/// Data ID of an MCP server's summary.
 pub fn summary_data_id(id: &str) -> String {
     format!("{id}{SUMMARY_SUFFIX}")
 }
 
-/// Extracts the server ID from the Data ID of a summary.
+/// Extracts the MCP server ID from the Data ID of a summary.
 pub fn parse_summary_data_id(data_id: &str) -> Option<&str> {
     data_id.strip_suffix(SUMMARY_SUFFIX)
 }
 
-/// Data ID of a version.
+/// Data ID of an MCP server version.
 pub fn version_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-server.json")
 }
 
-/// Extracts the server ID and the version from the Data ID of a version. Server IDs are UUIDs.
+/// Extracts the MCP server ID and the version from the Data ID of a version. Server IDs are UUIDs.
 pub fn parse_version_data_id(data_id: &str) -> Option<(&str, &str)> {
     let (id, rest) = data_id.strip_suffix("-mcp-server.json")?.split_at_checked(36)?;
     Some((id, rest.strip_prefix('-')?))
 }
 
-/// Groups and Data IDs of a version's configs, in the order in which gateways look them up.
+/// Groups and Data IDs of an MCP server version's configs, in the order in which gateways look them up.
 pub fn version_config_keys(id: &str, version: &str) -> [(&'static str, String); 3] {
     [
         (MCP_TOOLS_GROUP, tools_data_id(id, version)),
@@ -100,12 +101,12 @@ pub fn version_config_keys(id: &str, version: &str) -> [(&'static str, String); 
     ]
 }
 
-/// Data ID of a version's tools.
+/// Data ID of an MCP server version's tools.
 pub fn tools_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-tools.json")
 }
 
-/// Data ID of a version's resources.
+/// Data ID of an MCP server version's resources.
 pub fn resources_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-resources.json")
 }
@@ -149,7 +150,7 @@ pub fn specification_version(server: &Object) -> Option<&str> {
         .or_else(|| string_field(server, "version"))
 }
 
-/// Whether a specification requests that its version become the latest.
+/// Whether an MCP server specification requests that its version become the latest.
 pub fn is_marked_latest(server: &Object) -> bool {
     let asked = server
         .get("versionDetail")
@@ -157,7 +158,7 @@ pub fn is_marked_latest(server: &Object) -> bool {
     asked == Some(&Value::Bool(true))
 }
 
-/// Whether clients start the server themselves, so that it has no address.
+/// Whether clients start the MCP server as a local process, so that it has no address.
 pub fn is_local(server: &Object) -> bool {
     string_field(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
 }
@@ -208,8 +209,9 @@ pub fn owning_server_name(service: &ServiceKey) -> Option<String> {
     server_name_from_service(service.name()).filter(|_| service.group() == MCP_ENDPOINT_GROUP)
 }
 
-/// Encodes a server name for use in its service names. A name that is invalid for a service is encoded like an agent
-/// name. A name that already looks encoded is encoded again, to avoid collisions with the services of another server.
+/// Encodes an MCP server name for use in its service names. A name that is invalid for a service is encoded
+/// like an agent name. A name that already looks encoded is encoded again, to avoid collisions with the
+/// services of another server.
 fn encode_server_name(name: &str) -> String {
     if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
         return name.to_owned();
@@ -217,7 +219,7 @@ fn encode_server_name(name: &str) -> String {
     agent::escape(name)
 }
 
-/// Extracts the server name from the name of a service that the registry created.
+/// Extracts the MCP server name from the name of a service that the registry created.
 fn server_name_from_service(service: &str) -> Option<String> {
     let name = name_from_service_name(service)?;
     Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
@@ -236,7 +238,7 @@ pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
     ServiceRef::parse(remote.get("serviceRef")?)
 }
 
-/// All services that a specification refers to.
+/// All services that an MCP server specification refers to.
 pub fn service_references(server: &Object) -> Vec<ServiceRef> {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return Vec::new();
@@ -255,7 +257,7 @@ fn frontend_service_refs(remote: &Object) -> impl Iterator<Item = Option<Service
         .map(|one| ServiceRef::parse(one.get("endpointData")?))
 }
 
-/// Sets the service reference of a specification.
+/// Sets the service reference of an MCP server specification.
 pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
     let remote = server.entry("remoteServerConfig").or_insert_with(|| json!({}));
     if !remote.is_object() {
@@ -269,8 +271,8 @@ pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
 /// Address and port of an instance.
 pub type Address = (String, u16);
 
-/// Backend and frontend addresses of a version. `instances` must return the addresses of a service in a stable order,
-/// because clients compare entire responses.
+/// Backend and frontend addresses of an MCP server version. `instances` must return the addresses of a
+/// service in a stable order, because clients compare entire responses.
 pub fn resolve_endpoints(
     server: &Object,
     instances: impl Fn(&ServiceRef) -> Vec<Address>,
@@ -341,25 +343,26 @@ fn parse_host_port(text: &str, default_port: u16) -> Address {
     (host.to_owned(), port.unwrap_or(default_port))
 }
 
-/// Field that marks the latest version.
+/// Name of the JSON field that marks the latest version of an MCP server.
 const IS_LATEST_FIELD: &str = "is_latest";
 
-/// The fields shared by all versions of a server, and the list of versions.
+/// The fields shared by all versions of an MCP server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct McpServerSummary(pub Object);
 
 impl McpServerSummary {
-    /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
+    /// Parses an MCP server summary. `None` if it is not an object with a name, which can happen after a
+    /// manual edit.
     pub fn parse(content: &[u8]) -> Option<McpServerSummary> {
         summary::read(content).map(McpServerSummary)
     }
 
-    /// Name of the server.
+    /// Name of the MCP server.
     pub fn name(&self) -> &str {
         string_field(&self.0, "name").unwrap_or_default()
     }
 
-    /// Versions of the server, in the order in which they were released.
+    /// Versions of the MCP server, in the order in which they were released.
     pub fn versions(&self) -> impl Iterator<Item = &str> {
         summary::versions(&self.0)
     }
@@ -370,12 +373,12 @@ impl McpServerSummary {
         summary::latest(&self.0)
     }
 
-    /// The versions as clients see them.
+    /// Returns the details of all published versions, as sent to clients.
     pub fn all_versions(&self) -> Value {
         summary::version_details_with_latest_flag(&self.0, IS_LATEST_FIELD)
     }
 
-    /// One version as clients see it.
+    /// Returns the details of one published version, as sent to clients.
     pub fn version(&self, version: &str) -> Option<Value> {
         let Value::Array(all) = self.all_versions() else {
             return None;
@@ -406,7 +409,8 @@ impl McpServerSummary {
         self.mark_latest();
     }
 
-    /// Copies the shared fields from one version. A disabled server stays disabled.
+    /// Copies the fields that all versions share from one version into the summary. A disabled MCP server
+    /// stays disabled.
     pub fn copy_shared_fields(&mut self, server: &Object) {
         let common = SHARED_FIELDS.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
@@ -451,7 +455,7 @@ impl McpServerSummary {
         );
     }
 
-    /// Converts the summary into a list item.
+    /// Converts the MCP server summary into a list item.
     pub fn into_list_item(mut self) -> Object {
         if let Some(latest) = self.latest().map(str::to_owned) {
             let detail = self.version(&latest).unwrap_or_default();
@@ -462,7 +466,7 @@ impl McpServerSummary {
         self.0
     }
 
-    /// Serializes the summary as config content.
+    /// Serializes the MCP server summary as config content.
     pub fn to_config_content(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }

@@ -21,18 +21,18 @@ use serde::{Deserialize, Serialize};
 use super::version::Version;
 use crate::model::{Md5, NamespaceId};
 
-/// Maximum number of versions of a resource.
+/// Maximum number of versions of a prompt or skill.
 pub const VERSIONS_MAX: usize = 2_000;
-/// Maximum number of labels, and of tags, of a resource.
+/// Maximum number of labels, and of tags, of a prompt or skill.
 pub const LABELS_MAX: usize = 100;
 /// Maximum length of a label, a tag, an owner or a name, in bytes.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
 pub const DESCRIPTION_CHARS_MAX: usize = 2_048;
-/// The label reserved by the server.
+/// The reserved label that always points to the highest online version.
 pub const LATEST_LABEL: &str = "latest";
 
-/// Kind of a resource.
+/// The type of an AI resource: prompt or skill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -65,14 +65,14 @@ impl Kind {
     }
 }
 
-/// Identifies a resource.
+/// Identifies a prompt or skill.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
-    /// Kind of the resource.
+    /// Whether the key refers to a prompt or a skill.
     pub kind: Kind,
-    /// Namespace of the resource.
+    /// Namespace of the prompt or skill.
     pub namespace: NamespaceId,
-    /// Name of the resource.
+    /// Name of the prompt or skill.
     pub name: Box<str>,
 }
 
@@ -104,7 +104,7 @@ impl State {
     }
 }
 
-/// A version of a resource, without its content.
+/// A version of a prompt or skill, without its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredVersion {
     /// The version number, such as `1.0.0`.
@@ -125,18 +125,18 @@ pub struct StoredVersion {
     pub modified_ms: i64,
 }
 
-/// A prompt or a skill.
+/// The metadata, labels and versions of a prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resource {
-    /// Index of the log entry that last changed the resource; 0 for a new one.
+    /// Index of the log entry that last changed the prompt or skill; 0 for a new one.
     pub revision: u64,
-    /// Description of the resource.
+    /// Description of the prompt or skill.
     pub description: Box<str>,
-    /// Whether the resource is unavailable to clients, regardless of the states of its versions.
+    /// Whether the prompt or skill is unavailable to clients, regardless of the states of its versions.
     pub is_disabled: bool,
-    /// Whether the resource is publicly readable, if the server allows public access.
+    /// Whether the prompt or skill is publicly readable, if the server allows public access.
     pub is_public: bool,
-    /// The user who created the resource; empty if the request was not authenticated.
+    /// The user who created the prompt or skill; empty if the request was not authenticated.
     pub owner: Box<str>,
     /// Search tags.
     pub tags: Vec<Box<str>>,
@@ -161,14 +161,14 @@ pub struct Content {
     pub now_ms: i64,
 }
 
-/// A conditional write of a resource, as proposed to the Raft log.
+/// A conditional write of a prompt or skill, as proposed to the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AiResourceWrite {
-    /// Kind, namespace and name of the resource.
+    /// Kind, namespace and name of the prompt or skill.
     pub key: Key,
     /// Revision that the change is based on; 0 for a new resource. The change is rejected if the revision differs.
     pub expected: u64,
-    /// The resource after the change; `None` removes it with all contents.
+    /// The prompt or skill after the change; `None` removes it with all contents.
     pub resource: Option<Resource>,
     /// New content by version. `None` deletes the content of that version.
     pub contents: Vec<(Box<str>, Option<Bytes>)>,
@@ -208,7 +208,7 @@ pub enum AiResourceError {
     /// A label points to the version.
     #[error("version {0} has the label {1}: move or remove the label first")]
     Labelled(Box<str>, Box<str>),
-    /// A limit is exceeded.
+    /// A limit on the versions, labels or tags of a prompt or skill is exceeded.
     #[error("{0}")]
     Limit(String),
 }
@@ -226,7 +226,7 @@ impl AiResourceError {
 }
 
 impl Resource {
-    /// A version by its number.
+    /// Looks up a version by its version number.
     pub fn version(&self, version: &str) -> Option<&StoredVersion> {
         self.versions.iter().find(|stored| &*stored.version == version)
     }
@@ -339,13 +339,12 @@ impl Resource {
         Ok(version)
     }
 
-    /// Checks that another version can be added.
     pub(super) fn check_version_limit(&self) -> Result<(), AiResourceError> {
         if self.versions.len() < VERSIONS_MAX {
             return Ok(());
         }
         Err(AiResourceError::Limit(format!(
-            "a resource can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
+            "a prompt or skill can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
              rm` and --keep"
         )))
     }
@@ -524,7 +523,7 @@ impl Resource {
                 .any(|label| label.is_empty() || label.len() > NAME_BYTES_MAX)
         {
             return Err(AiResourceError::Limit(format!(
-                "a resource can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
+                "a prompt or skill can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
             )));
         }
         for version in labels.values() {
@@ -560,7 +559,7 @@ pub fn parse_tags(text: &str) -> Vec<Box<str>> {
     tags.map(Box::from).collect()
 }
 
-/// Checks the tags of a resource.
+/// Checks the tags of a prompt or skill.
 ///
 /// # Errors
 /// A tag is too long, or there are too many.

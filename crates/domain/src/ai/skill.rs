@@ -108,7 +108,7 @@ pub enum InvalidSkill {
     /// The version in a file is invalid.
     #[error("{place}: version {version:?} is not a semantic version such as 1.2.0")]
     Version {
-        /// File and line.
+        /// File name and line number of the invalid version.
         place: String,
         /// The invalid version string from the file.
         version: String,
@@ -118,7 +118,7 @@ pub enum InvalidSkill {
     Name(String),
 }
 
-/// A skill.
+/// An unpacked AI agent skill: its name, description, version and files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skill {
     /// Name of the skill.
@@ -155,7 +155,8 @@ pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
     if packed.len() > ZIP_BYTES_MAX {
         return Err(InvalidSkill::TooLarge);
     }
-    // The index is built before anything can be checked, so the number of entries is limited first.
+    // The zip library indexes all entries before any can be validated, so the number of entries is limited
+    // first.
     let signatures = packed.windows(4).filter(|bytes| *bytes == b"PK\x01\x02");
     if signatures.take(ZIP_ENTRY_SIGNATURES_MAX + 1).count() > ZIP_ENTRY_SIGNATURES_MAX {
         return Err(InvalidSkill::TooLarge);
@@ -260,7 +261,6 @@ fn take_directory(files: &mut Files, dir: &str) -> Files {
     inside.collect()
 }
 
-/// The version declared in the files.
 fn declared_version(fields: &front_matter::Fields, files: &Files) -> Result<Option<Version>, InvalidSkill> {
     let in_main = fields.get("version").or(fields.get("metadata.version"));
     let in_main = in_main.map(|field| {

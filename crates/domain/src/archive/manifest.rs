@@ -134,7 +134,8 @@ impl ManifestFormat {
                     let (key, name) = line.split_once(".app=")?;
                     Some((key.to_owned(), name.to_owned()))
                 };
-                // Other lines are ignored. Nacos would reject the entire archive because of them.
+                // Manifest lines without `.app=` are ignored. Nacos would reject the entire archive because
+                // of them.
                 Ok(Manifest::V1(lines.filter_map(pair).collect()))
             }
             ManifestFormat::V2 => {
@@ -142,7 +143,7 @@ impl ManifestFormat {
                 match files {
                     _ if !rows.is_empty() => {}
                     0 => return Err(self.error_message("it lists no configs")),
-                    _ => return Err(self.error_message("none of the files in the archive are listed")),
+                    _ => return Err(self.error_message("the manifest lists none of the files in the archive")),
                 }
                 Ok(Manifest::V2(rows))
             }
@@ -260,7 +261,7 @@ fn parse_manifest_rows(
                 depth += 1;
                 (row, name) = (BTreeMap::new(), None);
                 if depth > 3 {
-                    return Err("a config has a field that is not a string".to_owned());
+                    return Err("a config in the manifest has a field that is not a string".to_owned());
                 }
             }
             Event::MappingEnd | Event::SequenceEnd => {
@@ -281,7 +282,7 @@ fn parse_manifest_rows(
                     Some(name) if is_binary => {
                         row.insert(
                             name,
-                            decode_binary_scalar(&value).ok_or("a value is not valid base64")?,
+                            decode_binary_scalar(&value).ok_or("a binary value in the manifest is not valid base64")?,
                         );
                     }
                     Some(name) => {

@@ -6,7 +6,8 @@ const YAML_1_1_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 /// The byte order mark. Only YAML 1.1 allows it in a value without quotes.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// The original characters at the replaced positions. The default value is for a file that is parsed unchanged.
+/// The characters that were replaced to convert YAML 1.1 to 1.2. The default value is for a file that is
+/// parsed unchanged.
 #[derive(Debug, Default)]
 pub(super) struct ReplacedCharacters {
     /// The character that ended each line.

@@ -9,26 +9,26 @@ use super::{
 };
 use crate::model::{ConfigKey, Md5};
 
-/// One change of a batch.
+/// One config change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
     /// The publish or removal to apply.
     pub change: StepChange,
-    /// Precondition of the change.
+    /// Precondition of the config change.
     pub expected: StepPrecondition,
 }
 
-/// The operation that a step performs on a config version.
+/// The operation that a batch step performs on a config version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepChange {
     /// Publishes the version. [`Publish::precondition`] and [`Publish::imported_history`] are not used in a batch.
     Publish(Box<Publish>),
-    /// Removes the version. A missing version is not an error, unless the step expects one.
+    /// Removes the version. A missing version is not an error, unless the batch step expects one.
     Remove(Removal),
 }
 
-/// Precondition on the version that a step changes. This is stricter than [`PublishPrecondition`](super::PublishPrecondition), which
-/// accepts a missing version.
+/// Precondition on the version that a batch step changes. This is stricter than
+/// [`PublishPrecondition`](super::PublishPrecondition), which accepts a missing version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StepPrecondition {
     /// No precondition.
@@ -43,7 +43,7 @@ pub enum StepPrecondition {
 /// Reason why a step, and with it the entire batch, is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum BatchStepError {
-    /// The precondition of the step is not met.
+    /// The precondition of the batch step is not met.
     #[error("somebody has changed it meanwhile")]
     PreconditionFailed,
     /// The gray version cannot be published.
@@ -51,7 +51,7 @@ pub enum BatchStepError {
     Gray(#[from] GrayError),
 }
 
-/// The versions of a config.
+/// The stable version and the gray versions of one config.
 #[derive(Clone, Debug)]
 pub struct StoredConfigVersions {
     /// The stable version, if there is one.
@@ -63,21 +63,21 @@ pub struct StoredConfigVersions {
 /// A validated step with its result.
 #[derive(Debug)]
 pub struct ValidatedStep<'a> {
-    /// The versions before the step.
+    /// The versions before the batch step.
     pub before: StoredConfigVersions,
-    /// Result of the step.
+    /// Result of the batch step.
     pub edit: ConfigChangeResult,
-    /// Author, time, client address and reason of the change.
+    /// Author, time, client address and reason of the config change.
     pub authorship: &'a Authorship,
 }
 
 impl Step {
-    /// Whether the step removes a gray version.
+    /// Whether the batch step removes a gray version.
     pub fn removes_gray_version(&self) -> bool {
         matches!(&self.change, StepChange::Remove(removal) if removal.gray_name.is_some())
     }
 
-    /// Creates a step that publishes a config version.
+    /// Creates a batch step that publishes a config version.
     pub fn publish(publish: Publish, expected: StepPrecondition) -> Step {
         Step {
             change: StepChange::Publish(Box::new(publish)),
@@ -85,7 +85,7 @@ impl Step {
         }
     }
 
-    /// Creates a step that removes a config version.
+    /// Creates a batch step that removes a config version.
     pub fn remove(removal: Removal, expected: StepPrecondition) -> Step {
         Step {
             change: StepChange::Remove(removal),
@@ -93,7 +93,7 @@ impl Step {
         }
     }
 
-    /// The config that the step changes.
+    /// The config that the batch step changes.
     pub fn key(&self) -> &ConfigKey {
         match &self.change {
             StepChange::Publish(publish) => &publish.key,
@@ -108,7 +108,7 @@ impl Step {
         }
     }
 
-    /// Author, time, address and reason of the step.
+    /// Author, time, address and reason of the batch step.
     pub fn authorship_mut(&mut self) -> &mut Authorship {
         match &mut self.change {
             StepChange::Publish(publish) => &mut publish.authorship,
@@ -116,7 +116,7 @@ impl Step {
         }
     }
 
-    /// Name of the gray version that the step changes; `None` for the stable version.
+    /// Name of the gray version that the batch step changes; `None` for the stable version.
     pub fn gray_name(&self) -> Option<&str> {
         match &self.change {
             StepChange::Publish(publish) => match &publish.version {
@@ -127,7 +127,7 @@ impl Step {
         }
     }
 
-    /// MD5 of the version that the step changes.
+    /// MD5 of the version that the batch step changes.
     fn current_md5(&self, StoredConfigVersions { formal, grays }: &StoredConfigVersions) -> Option<Md5> {
         match self.gray_name() {
             None => formal.as_ref().map(|entry| entry.md5),
@@ -144,7 +144,7 @@ impl Step {
         }
     }
 
-    /// The result of this step; `None` if there is nothing to remove.
+    /// The result of this batch step; `None` if there is nothing to remove.
     fn compute_edit(
         &self,
         StoredConfigVersions { formal, grays }: &StoredConfigVersions,
@@ -166,8 +166,9 @@ impl Step {
     }
 }
 
-/// Computes the results of all steps in order. Each step sees the results of the previous ones. `stored` returns the
-/// current versions of a config, and `numbers` returns the IDs to assign to the step at a position.
+/// Computes the results of all steps of a config batch in order. Each step sees the results of the previous
+/// ones. `stored` returns the current versions of a config, and `numbers` returns the IDs to assign to the
+/// step at a position.
 ///
 /// # Errors
 /// The position of the rejected step, and the reason. No change may be applied in that case.

@@ -56,7 +56,7 @@ impl VersionSelector {
     }
 }
 
-/// Author, time, address and reason of a change. Set by the proposer.
+/// Author, time, address and reason of a config change. Set by the node that proposes the Raft entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authorship {
     /// Unix time in milliseconds.
@@ -116,20 +116,20 @@ pub struct Publish {
     /// History imported from another registry, oldest first. It is stored only if the config has no history
     /// yet. Requires feature level 3.
     pub imported_history: Vec<ImportedChange>,
-    /// Author, time, client address and reason of the change.
+    /// Author, time, client address and reason of the config change.
     pub authorship: Authorship,
 }
 
 /// A config change recorded by another registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImportedChange {
-    /// Kind of the change.
+    /// Kind of the config change.
     pub operation: Operation,
     /// The config content before or after the change, depending on the [`Operation`].
     pub content: Bytes,
     /// Attributes of the version. `purpose`, `effect` and `schema` are not stored.
     pub attributes: Attributes,
-    /// Time of the change, as Unix time in milliseconds.
+    /// Time of the config change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.
     pub user: Box<str>,
@@ -138,7 +138,7 @@ pub struct ImportedChange {
 }
 
 impl ImportedChange {
-    /// Converts the change into a local history row.
+    /// Converts the config change into a local history row.
     pub fn to_history_row(&self, key: &ConfigKey, numbers: ChangeIds) -> ConfigHistoryRow {
         ConfigHistoryRow {
             id: numbers.history,
@@ -232,11 +232,12 @@ pub struct Removal {
     pub key: ConfigKey,
     /// Name of the gray version; `None` for the stable version.
     pub gray_name: Option<String>,
-    /// Author, time, client address and reason of the change.
+    /// Author, time, client address and reason of the config change.
     pub authorship: Authorship,
 }
 
-/// IDs available to a change. They are derived from its log index and its position within the entry.
+/// The config ID and history ID reserved for a config change, derived from its log index and its position
+/// within the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChangeIds {
     /// ID for a newly created config or gray version.
@@ -256,18 +257,18 @@ pub struct VersionsBefore<'a> {
     pub stores_all_attributes: bool,
 }
 
-/// Result of a change. Every change adds exactly one history row.
+/// Result of a config change. Every change adds exactly one history row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigChangeResult {
     /// The versions to be stored.
     pub after: VersionsAfter,
-    /// The history row of the change.
+    /// The history row of the config change.
     pub history: ConfigHistoryRow,
-    /// Whether the change is visible to clients, because the content or a rule differs.
+    /// Whether the config change is visible to clients, because the content or a gray rule differs.
     pub affects_clients: bool,
 }
 
-/// The versions to be stored after a change.
+/// The versions to be stored after a config change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionsAfter {
     /// The new stable version.
@@ -294,7 +295,7 @@ pub enum PublishRejection {
 /// Computes the result of a publish.
 ///
 /// # Errors
-/// The publish is rejected and nothing changes.
+/// The expected MD5 does not match, or the gray version is invalid or exceeds the limit.
 pub fn publish(
     before: VersionsBefore<'_>,
     publish: &Publish,

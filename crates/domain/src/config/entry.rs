@@ -28,18 +28,18 @@ pub struct Entry {
     pub md5_hex: Md5Hex,
     /// Attributes of the config.
     pub attributes: Arc<Attributes>,
-    /// Creation time on the proposer's clock, as Unix time in milliseconds.
+    /// Creation time on the proposing node's clock, as Unix time in milliseconds.
     pub created_ms: i64,
     /// Time of the latest publish, as Unix time in milliseconds.
     pub modified_ms: i64,
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
-    /// Position of the history rows. Used only by the next write.
+    /// Cached range of this config's history rows, which saves a table lookup on the next write.
     pub history: HistoryPosition,
 }
 
-/// Position of a config's history rows, as packed by the state machine (`state/history_heads.rs`); 0 if it is not known. It is
-/// ignored when configs are compared.
+/// The range of a config's history rows, packed into 64 bits (`state/history_heads.rs`); 0 if it is not
+/// known. It is ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HistoryPosition(pub u64);
 
@@ -54,7 +54,7 @@ impl Eq for HistoryPosition {}
 /// The stable version of a config with the author of its latest publish, which is read from the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryWithAuthor {
-    /// The part that is kept in memory.
+    /// The config's content and metadata, as cached in memory.
     pub entry: Entry,
     /// Author of the latest publish (`createUser` in Nacos, which also overwrites it on every publish).
     pub user: String,

@@ -10,8 +10,8 @@ use super::{ConfigId, label_terms};
 use crate::model::address;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
-// The results of commands depend on the following limits, so they are part of the log format and can only change with a
-// new feature level (`state/tests/limits.rs`).
+// The results of commands depend on the following limits, so they are part of the Raft log format and can
+// only change with a new feature level (`state/tests/limits.rs`).
 
 /// Maximum number of gray versions of a config.
 pub const GRAY_VERSIONS_MAX: usize = 10;
@@ -23,7 +23,7 @@ pub const TAG_PREFIX: &str = "tag_";
 pub const RULE_VERSION: &str = "1.0.0";
 /// Maximum length of a gray version's name, in bytes. Names of beta and tag versions are always shorter.
 pub const NAME_MAX: usize = 128;
-/// Maximum length of a rule's expression in bytes.
+/// Maximum length of a gray rule's expression in bytes.
 pub const EXPRESSION_MAX: usize = 32 << 10;
 
 const BETA_PRIORITY: i32 = i32::MAX;
@@ -67,7 +67,7 @@ pub struct Gray {
 /// Selects the clients that see a gray version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrayRule {
-    /// Determines the meaning of the expression.
+    /// The rule type, which determines how `expression` is interpreted.
     pub kind: RuleKind,
     /// Version of the expression language.
     pub version: Box<str>,
@@ -78,7 +78,7 @@ pub struct GrayRule {
     pub priority: i32,
 }
 
-/// Kind of a rule.
+/// Kind of a gray rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RuleKind {
     /// Matches clients whose address is in the list.
@@ -89,12 +89,12 @@ pub enum RuleKind {
     Label,
     /// Matches clients by a label expression in the Nacos 3.2 format (`tagv2`). Requires feature level 3.
     LabelTerms,
-    /// A kind unknown to this version. It matches no client.
+    /// A gray rule type unknown to this server version. It matches no client.
     Other(Box<str>),
 }
 
 impl RuleKind {
-    /// Parses the name of a rule kind.
+    /// Parses the name of a gray rule kind.
     pub fn from_name(name: &str) -> RuleKind {
         match name {
             "beta" => RuleKind::Beta,
@@ -105,7 +105,7 @@ impl RuleKind {
         }
     }
 
-    /// Returns the name of the rule kind in the Nacos API.
+    /// Returns the name of the gray rule kind in the Nacos API.
     pub fn as_str(&self) -> &str {
         match self {
             RuleKind::Beta => "beta",
@@ -123,19 +123,19 @@ pub enum GrayError {
     /// The config has too many gray versions (Nacos error code 20010).
     #[error("a config can have at most {GRAY_VERSIONS_MAX} gray versions")]
     TooMany,
-    /// The rule is malformed (Nacos error code 20011).
+    /// The gray rule is malformed (Nacos error code 20011).
     #[error("the gray rule has an invalid format")]
     RuleFormat,
-    /// The rule version is not supported (Nacos error code 20012).
+    /// The gray rule version is not supported (Nacos error code 20012).
     #[error("the gray rule has an unknown version")]
     RuleVersion,
-    /// The rule kind is not supported (Nacos error code 20013).
+    /// The gray rule kind is not supported (Nacos error code 20013).
     #[error("the gray rule has an unknown type")]
     RuleKind,
 }
 
 impl GrayRule {
-    /// A rule for clients with one of these addresses, separated by commas.
+    /// A gray rule for clients with one of these addresses, separated by commas.
     pub fn beta(ips: &str) -> GrayRule {
         let version = RULE_VERSION.into();
         GrayRule {
@@ -146,7 +146,7 @@ impl GrayRule {
         }
     }
 
-    /// A rule for clients with this tag.
+    /// A gray rule for clients with this tag.
     pub fn tag(tag: &str) -> GrayRule {
         let version = RULE_VERSION.into();
         GrayRule {
@@ -157,7 +157,7 @@ impl GrayRule {
         }
     }
 
-    /// Checks a rule before it is published.
+    /// Checks a gray rule before it is published.
     ///
     /// # Errors
     /// The reason why the rule is invalid. A stored rule can fail the check too, if it was written by a newer version.
@@ -199,7 +199,7 @@ impl GrayRule {
         given.find(|part| self.kind == RuleKind::Beta && !is_address(part))
     }
 
-    /// Returns whether the rule matches this client.
+    /// Returns whether the gray rule matches this client.
     pub fn matches(&self, client: &Client<'_>) -> bool {
         let is_known = &*self.version == RULE_VERSION;
         match self.kind {

@@ -12,18 +12,19 @@ use crate::model::{Attributes, ConfigKey, Md5};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HistoryId(pub u64);
 
-/// Number of low ID bits that distinguish the changes within one log entry. The high bits are the log index.
+/// Number of low ID bits that distinguish the config changes within one log entry. The high bits are the log
+/// index.
 pub(crate) const POSITION_BITS: u32 = 12;
 
 impl HistoryId {
-    /// Log index of the entry that applied the change.
+    /// Log index of the entry that applied the config change.
     pub fn index(self) -> u64 {
         self.0 >> POSITION_BITS
     }
 }
 
-/// Whether the message of a change contains this reason. The server may prepend an emergency note, and append the
-/// proposer, the approvers and a syntax warning.
+/// Whether a history message contains the reason that the author gave. The server may prepend an emergency
+/// note, and append the proposer, the approvers and a syntax warning.
 pub fn has_reason(message: &str, reason: &str) -> bool {
     let is_at_start = |text: &str| {
         let added = ["; no valid ", " (proposed by ", " (approved by "];
@@ -36,14 +37,15 @@ pub fn has_reason(message: &str, reason: &str) -> bool {
     is_at_start(message) || message.starts_with("emergency: ") && after_emergency.any(is_at_start)
 }
 
-/// Kind of a change. It determines which content the history row contains.
+/// Kind of a config change. It determines which content the history row contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Operation {
-    /// A config or gray version was created. The row contains the new content.
+    /// A config or gray version was created. The history row contains the new content.
     Insert,
-    /// The version was replaced. The row contains the previous content, so that rolling back to the row restores it.
+    /// The version was replaced. The history row contains the previous content, so that rolling back to the
+    /// row restores it.
     Update,
-    /// The version was removed. The row contains the removed content.
+    /// The version was removed. The history row contains the removed content.
     Delete,
 }
 
@@ -61,13 +63,13 @@ impl Operation {
 /// A row of a config's history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigHistoryRow {
-    /// ID of the row.
+    /// ID of the history row.
     pub id: HistoryId,
     /// Key of the changed config.
     pub key: ConfigKey,
     /// ID of the config or gray version at the time of the change.
     pub config_id: ConfigId,
-    /// Kind of the change.
+    /// Kind of the config change.
     pub operation: Operation,
     /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
     pub version: VersionSelector,
@@ -80,7 +82,7 @@ pub struct ConfigHistoryRow {
     /// Whether `attributes` is complete. Rows from feature levels below 3 have only type, application and encrypted
     /// data key.
     pub has_all_attributes: bool,
-    /// Time of the change, as Unix time in milliseconds.
+    /// Time of the config change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.
     pub user: Box<str>,
@@ -88,7 +90,7 @@ pub struct ConfigHistoryRow {
     pub ip: Box<str>,
     /// The author's message; empty if there is none.
     pub message: Box<str>,
-    /// ID of the release that made the change; 0 below feature level 4, and for imported changes.
+    /// ID of the release that made the config change; 0 below feature level 4, and for imported changes.
     pub release: u64,
 }
 
@@ -97,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reason_is_found_among_server_annotations() {
+    fn author_reason_is_found_in_annotated_history_message() {
         for message in [
             "r7",
             "r7; no valid YAML, line 1, column 4",

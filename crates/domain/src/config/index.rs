@@ -139,7 +139,6 @@ impl Index {
         self.compact_chunk(number);
     }
 
-    /// The config at this zero-based position.
     pub(super) fn get_by_position(&self, position: usize) -> Option<&IndexedConfigName> {
         let mut rest = position;
         for piece in &self.chunks {
@@ -178,7 +177,8 @@ impl Index {
             return (0, 0);
         }
         if place == CHUNK_LEN_MAX {
-            // Appending at the end is the most frequent case. The full chunk is not split, so that it stays full.
+            // Appending at the end is the most frequent case. The full chunk is not split, so that no
+            // capacity is wasted.
             self.chunks.insert(number + 1, Vec::new());
             return (number + 1, 0);
         }

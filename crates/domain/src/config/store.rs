@@ -15,8 +15,8 @@ use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 
-/// Number of shards of the map, a power of two. With one writer (the applier) and many readers, this many shards hardly
-/// ever cause contention, and a growing shard blocks only a small part of the keys.
+/// Number of shards of the map, a power of two. With one writer (the Raft apply thread) and many readers,
+/// this many shards hardly ever cause contention, and a growing shard blocks only a small part of the keys.
 const SHARDS: usize = 64;
 
 /// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
@@ -327,8 +327,8 @@ impl Store {
             .map(|name| name.id)
     }
 
-    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next chunk. The
-    /// lock is released between chunks, so that the applier can continue.
+    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next
+    /// chunk. The lock is released between chunks, so that the Raft apply thread can continue.
     fn visit_chunk(
         &self,
         namespace: &NamespaceId,

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use crate::model::ServiceKey;
 use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
 
-/// Summary of a node's replica of the records of one origin (one run of a node).
+/// Summary of a node's replica of the instance records of one origin (a node ID and boot number).
 #[derive(Clone, Debug, PartialEq)]
 pub struct OriginDigest {
-    /// The node run that owns the records.
+    /// Node ID and boot number of the node that owns the instance records.
     pub origin: Origin,
-    /// The sender has all changes of the origin up to this revision.
+    /// The sender has all changes of the origin node up to this revision.
     pub known: Revision,
     /// Revision of the newest change that the sender has. Earlier changes may be missing if it arrived out of
     /// order.
     pub newest: Revision,
-    /// Digest of the records.
+    /// Digest of the instance records.
     pub checksums: Box<[u64; BUCKET_COUNT]>,
     /// Time since the sender last received a message from the origin while they are connected, in milliseconds. 0 from
     /// a node of an earlier version.
@@ -43,7 +43,7 @@ pub enum Message {
         /// Node ID and boot number of the sender.
         origin: Origin,
         /// The receiver's origin as last seen by the sender, and the revision up to which the sender has its
-        /// records.
+        /// instance records.
         known_revision: Option<(Origin, Revision)>,
         /// Set if the sender's instance data is incomplete.
         incomplete: Option<IncompleteData>,
@@ -52,44 +52,47 @@ pub enum Message {
     Changes(Arc<Batch>),
     /// Acknowledges changes up to a revision. Also the response to a rejected batch.
     Ack {
-        /// The node run that owns the changes.
+        /// Node ID and boot number of the node whose changes are acknowledged.
         origin: Origin,
-        /// The sender has all changes of the origin up to this revision.
+        /// The sender has all changes of the origin node up to this revision.
         known: Revision,
         /// If true, the receiver must resume from `known`: a batch was rejected, or fetched buckets have superseded the
         /// changes.
         resume: bool,
     },
-    /// Digests of all records that the sender has, its own first. Also serves as a heartbeat.
+    /// Digests of all instance records that the sender has, its own first. Also serves as a heartbeat.
     Verify {
-        /// One digest for each node run whose records the sender has.
+        /// One digest for each node (by ID and boot number) whose instance records the sender has.
         digests: Vec<OriginDigest>,
         /// The sender's logical time.
         times: LogicalTimes,
         /// Set if the sender's instance data is incomplete.
         incomplete: Option<IncompleteData>,
-        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
-        /// differing buckets of the sender's own records, and acknowledge the revision that it has reached.
+        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then
+        /// fetch the differing buckets of the sender's own instance records, and acknowledge the revision
+        /// that it has reached.
         resync: bool,
     },
-    /// A heartbeat.
+    /// Keeps an idle peer stream alive.
     Heartbeat {
         /// The sender's logical time.
         times: LogicalTimes,
     },
     /// Requests an immediate [`Message::Verify`]. Sent by a node that lost a peer while it was loading.
     RequestDigests,
-    /// Requests the records of an origin in some buckets.
+    /// Requests the instance records of an origin node in some service buckets.
     RequestBuckets {
-        /// The node run whose records are requested.
+        /// Node ID and boot number of the node whose instance records are requested.
         origin: Origin,
-        /// Indexes of the buckets.
+        /// Indexes of the service buckets.
         buckets: Vec<usize>,
-        /// Requests the records after this key, which implies a single bucket. `None` starts at the first record.
+        /// Requests the instance records after this key, which implies a single bucket. `None` starts at the
+        /// first record.
         after: Option<RecordKey>,
     },
-    /// Response to [`Message::RequestBuckets`]: one page of a bucket. The next page must be requested separately.
+    /// Response to [`Message::RequestBuckets`]: one page of a service bucket. The next page must be requested
+    /// separately.
     Bucket(BucketPage),
-    /// New stamps (logical timestamps) of the services whose visible content has changed on the sender.
+    /// New logical timestamps of the services whose visible content has changed on the sender.
     Stamps(Vec<(ServiceKey, Stamp)>),
 }

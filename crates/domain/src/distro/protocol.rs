@@ -19,8 +19,8 @@ use stamps::PendingStamps;
 const BATCH_CHANGES_MAX: usize = 256;
 /// Maximum number of unacknowledged batches per peer.
 const BATCHES_IN_FLIGHT_MAX: usize = 4;
-/// Maximum number of records sent in response to [`Message::RequestBuckets`] in one call. The bucket that reaches the limit is
-/// still completed. Each record takes about 1 µs.
+/// Maximum number of instance records sent in response to [`Message::RequestBuckets`] in one call. The
+/// service bucket that reaches the limit is still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
 /// Maximum number of pending bucket requests per peer. Above this limit, all requested buckets are sent
 /// immediately.
@@ -31,7 +31,8 @@ const VERIFY_INTERVAL_MS: u64 = 5_000;
 const HEARTBEAT_INTERVAL_MS: u64 = 1_000;
 /// A stream without a message for this many milliseconds is considered dead.
 const PEER_TIMEOUT_MS: u64 = 5_000;
-/// Step by which the loading phase is extended while a peer is still sending its records, in milliseconds.
+/// Step by which the loading phase is extended while a peer is still sending its instance records, in
+/// milliseconds.
 const LOAD_EXTENSION_MS: u64 = 1_000;
 /// How long the records of a node are kept after it becomes unreachable for all other nodes, in milliseconds.
 ///
@@ -40,17 +41,17 @@ const LOAD_EXTENSION_MS: u64 = 1_000;
 /// with the node stay listed for the same time. This is acceptable: callers retry after reaching a dead provider,
 /// whereas a missing one is an outage.
 pub const GRACE_PERIOD_MS: u64 = 45_000;
-/// Time after which nodes adopt the records of reconnecting clients from a lost node, in milliseconds. This is shortly
-/// before the grace period ends.
+/// Delay until a node takes over a failed node's instances whose clients are reconnecting, in milliseconds.
+/// This is shortly before the grace period ends.
 const ADOPT_AFTER_MS: u64 = GRACE_PERIOD_MS - 15_000;
 /// The monotonic time at which a node starts, in milliseconds. It is not 0, because other nodes report how long an
 /// origin has been unreachable, and that may have begun before this node started.
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
 /// Time after which a starting node stops waiting for a peer with data, in milliseconds.
 const LOAD_TIMEOUT_MS: u64 = 5_000;
-/// How long reads are blocked after startup if no other node has sent its records, in milliseconds. By then
-/// the clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "Failure
-/// handling"; the Rust SDK takes 13 s).
+/// How long reads are blocked after startup if no other node has sent its instance records, in milliseconds.
+/// By then the clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md,
+/// "Failure handling"; the Rust SDK takes 13 s).
 pub const CLIENT_REDO_WAIT_MS: u64 = 15_000;
 
 /// A message to send.
@@ -62,14 +63,14 @@ pub struct OutgoingMessage {
     pub message: Message,
 }
 
-/// Gauges for metrics.
+/// Replication statistics, exported as metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DistroStats {
     /// Number of connected peers.
     pub peers: usize,
     /// Number of changes that the slowest peer has not acknowledged.
     pub behind: u64,
-    /// Number of unreachable origins whose records are still kept.
+    /// Number of unreachable origin nodes whose instance records are still kept.
     pub absent: usize,
 }
 
@@ -92,10 +93,10 @@ struct Peer {
     last_sent_ms: u64,
     /// Set if the peer's own instance data is incomplete.
     incomplete: Option<IncompleteData>,
-    /// Other origins whose records the peer has, and whether it is connected to them.
+    /// Other origin nodes whose instance records the peer has, and whether it is connected to them.
     origin_reachability: BTreeMap<Origin, bool>,
     pulls: BTreeMap<Origin, BucketFetch>,
-    /// Pending bucket requests of the peer, each with the record to resume after.
+    /// Pending bucket requests of the peer, each with the instance record to resume after.
     bucket_requests: BTreeMap<(Origin, usize), Option<RecordKey>>,
 }
 
@@ -120,8 +121,8 @@ pub struct Distro {
     absent: BTreeMap<Origin, u64>,
     /// When any node last received a message from each other origin, in monotonic milliseconds.
     last_contact_ms: BTreeMap<Origin, u64>,
-    /// For each node, the newest run whose records were dropped locally. These records are not accepted again from
-    /// other nodes, which may drop them slightly later.
+    /// For each node, the highest boot number whose instance records were dropped locally. These records are
+    /// not accepted again from other nodes, which may drop them slightly later.
     dropped_runs: BTreeMap<u64, u64>,
     /// The members among which services were distributed at the last check.
     last_live_members: BTreeSet<u64>,
@@ -129,7 +130,7 @@ pub struct Distro {
     stamps: PendingStamps,
     /// True if a peer was lost since the last [`Distro::poll`].
     peer_lost: bool,
-    /// When this node started loading; `None` once it has finished.
+    /// When this node started loading instances from its peers; `None` once it has finished.
     loading_since: Option<u64>,
     /// True once this node has finished loading from a peer with complete data.
     loaded_from_peer: bool,
@@ -228,7 +229,7 @@ impl Distro {
         self.live_members().count() * 2 > self.members.len()
     }
 
-    /// Gauges for metrics.
+    /// Returns the replication statistics for the metrics endpoint.
     pub fn stats(&self, registry: &Registry) -> DistroStats {
         let newest = registry.newest_revision().0;
         let behind = self
@@ -373,7 +374,7 @@ impl Distro {
                     registry.raise_to_peer_stamp(now_ms, &service, stamp);
                 }
             }
-            // The message is ignored: its origin does not match the sender, or it refers to a different run
+            // The message is ignored: its origin does not match the sender, or it refers to a different boot
             // of this node.
             Message::Hello { .. } | Message::Changes(_) | Message::Ack { .. } => {}
         }
@@ -568,13 +569,14 @@ impl Distro {
         }
     }
 
-    /// Drops the records of an unreachable origin once the grace period since its last message has ended.
+    /// Drops the instance records of an unreachable origin node once the grace period since its last message
+    /// has ended.
     fn check_unreachable_origins(&mut self, now_ms: u64, registry: &mut Registry) {
         // A peer that has just connected may be able to reach an origin that this node cannot.
         let may_drop =
             self.is_connected_to_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
         let origins: Vec<Origin> = registry.origins().map(|(origin, _, _)| origin).collect();
-        // An origin can be known to be unreachable before its records have been fetched.
+        // An origin node can be known to be unreachable before its instance records have been fetched.
         let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
         self.absent
             .retain(|origin, _| origins.contains(origin) || fetched(origin));
@@ -604,7 +606,7 @@ impl Distro {
                 self.dropped_runs.insert(origin.node, origin.boot);
                 match registry.drop_origin(now_ms, origin) {
                     DropProgress::All => drop(self.absent.remove(&origin)),
-                    // The next poll drops more records.
+                    // The next poll drops more of the unreachable node's instance records.
                     DropProgress::More => {}
                     // The remaining records are checked again after [`VERIFY_INTERVAL_MS`].
                     DropProgress::TombstonesRemain => {
@@ -616,8 +618,8 @@ impl Distro {
         }
     }
 
-    /// Requests the digests of all peers again if a peer was lost while this node was loading from it. While that peer
-    /// was connected, the other peers did not offer their replicas of its records.
+    /// Requests the digests of all peers again if a peer was lost while this node was loading from it. While
+    /// that peer was connected, the other peers did not offer their replicas of its instance records.
     fn request_digests_again(&mut self, now_ms: u64) {
         if !std::mem::take(&mut self.peer_lost) || !self.is_loading() {
             return;
@@ -631,8 +633,8 @@ impl Distro {
         }
     }
 
-    /// Ends the loading phase. It ends when all members have sent their data. After [`LOAD_TIMEOUT_MS`] it ends even if members
-    /// are missing, unless a peer with data is still sending.
+    /// Ends the initial load of instances when all members have sent their data. After [`LOAD_TIMEOUT_MS`] it
+    /// ends even if members are missing, unless a peer with data is still sending.
     ///
     /// If no peer had complete data, this node waits for clients. If it had instances before, the length of the wait is
     /// already set. Otherwise it waits as long as its peers do, since they only have what a few clients have registered

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::model::without_credentials;
 
-/// Prefix of the history reason for a copied config. The address is appended.
+/// Prefix of the history message of a config synced from a remote registry. The registry's address follows.
 pub const COPIED_REASON_PREFIX: &str = "copied from ";
 /// Prefix of the history reason for remote content that lost a conflict. The address is appended.
 pub const CONFLICT_REASON_PREFIX: &str = "lost against the config here; from ";
@@ -31,7 +31,8 @@ pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
     Ok(all.map(one).collect::<Result<Vec<_>, _>>()?.join(","))
 }
 
-/// Strips the credentials of the remote registry from a change reason. Version 0.3 stored the address verbatim.
+/// Strips the credentials of the remote registry from a change reason. rnacos 0.3 stored the address
+/// verbatim.
 pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
     let begin = [COPIED_REASON_PREFIX, CONFLICT_REASON_PREFIX]
         .iter()

@@ -9,7 +9,7 @@ use crate::model::Endpoint;
 /// Number of consecutive checks that must find a difference before it is reported. A single check may see a change that
 /// is in flight.
 const CONSECUTIVE_CHECKS_MIN: u8 = 3;
-/// Maximum number of tracked differences.
+/// Maximum number of tracked differences between the local cluster and the remote registry.
 const TRACKED_DIFFERENCES_MAX: usize = 1_000;
 
 /// Describes how the instance lists that SDKs get for a service differ; `None` if they match. Instances for which
@@ -30,27 +30,27 @@ pub fn describe_difference(
     }
     let mut reasons = both.into_iter().filter_map(|(endpoint, [there, here])| {
         let reason = match (there.first(), here.first()) {
-            (Some(_), None) => "is served only by the remote registry".to_owned(),
-            (None, _) => "is served only by the local cluster".to_owned(),
+            (Some(_), None) => format!("{endpoint} is served only by the remote registry"),
+            (None, _) => format!("{endpoint} is served only by the local cluster"),
             _ if may_differ(endpoint) => return None,
             (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
                 let (there, here) = (there.instance.weight, here.instance.weight);
-                format!("has weight {there} in the remote registry and {here} in the local cluster")
+                format!("{endpoint} has weight {there} in the remote registry and {here} in the local cluster")
             }
             (Some(there), Some(here))
                 if without_heartbeat_settings(&there.instance)
                     != without_heartbeat_settings(&here.instance) =>
             {
-                "has different metadata in the remote registry".to_owned()
+                format!("{endpoint} has different metadata in the remote registry")
             }
             _ => return None,
         };
-        Some((endpoint, reason))
+        Some(reason)
     });
-    let (endpoint, reason) = reasons.next()?;
+    let reason = reasons.next()?;
     Some(match reasons.count() {
-        0 => format!("{endpoint} {reason}"),
-        more => format!("{endpoint} {reason} (and {more} more with differences)"),
+        0 => reason,
+        more => format!("{reason} (and {more} more with differences)"),
     })
 }
 
@@ -65,7 +65,7 @@ impl<K> Default for DifferenceTracker<K> {
 }
 
 impl<K: Ord> DifferenceTracker<K> {
-    /// Records the result of a check.
+    /// Records the result of comparing one service between the two registries.
     pub fn record_check(&mut self, about: K, found: Option<String>) {
         let times = self.0.remove(&about).map_or(0, |(times, _)| times);
         if let Some(reason) = found.filter(|_| self.0.len() < TRACKED_DIFFERENCES_MAX) {
@@ -73,12 +73,13 @@ impl<K: Ord> DifferenceTracker<K> {
         }
     }
 
-    /// Returns the keys that must be checked again soon.
+    /// Returns the keys for which the two registries differed, and which must be compared again soon.
     pub fn keys_to_recheck(&self) -> impl Iterator<Item = &K> {
         self.0.keys()
     }
 
-    /// Returns the persistent differences with their descriptions.
+    /// Returns the differences between the registries that several consecutive checks found, with
+    /// descriptions.
     pub fn persistent_differences(&self) -> impl Iterator<Item = (&K, &str)> {
         let lasting = self
             .0

@@ -1,15 +1,15 @@
 //! Merges Dubbo's interface-to-application mapping configs.
 //!
 //! Each config in the group `mapping` is named after an interface and contains a comma-separated list of the
-//! applications that provide it. On startup, an application adds itself on the side where it is registered. So both
-//! sides change concurrently during a migration, and both changes are valid.
+//! applications that provide it. On startup, an application adds itself on the side where it is registered.
+//! So both registries change concurrently during a migration, and both changes are valid.
 
 use std::collections::BTreeSet;
 
 /// The config group of Dubbo's mappings.
 pub const GROUP: &str = "mapping";
 
-/// Returns the union of both lists, sorted so that the result is the same on both sides.
+/// Returns the union of both lists, sorted so that the result is the same in both registries.
 pub fn merge_application_lists(theirs: &str, ours: &str) -> String {
     let names = theirs.split(',').chain(ours.split(','));
     let names: BTreeSet<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();

@@ -1,5 +1,5 @@
-//! Keeps the weight, `enabled` flag and metadata of an instance in sync while operators and the application change them
-//! on both sides.
+//! Keeps the weight, `enabled` flag and metadata of an instance in sync while operators and the application
+//! change them in both registries.
 //!
 //! Each field is merged independently: the side that changed it wins, and this cluster wins if both did. Two Nacos
 //! behaviors complicate this:
@@ -20,7 +20,7 @@ const FIRST_RETRY_MS: u64 = 2_000;
 const WRITE_RETRY_MS: u64 = 10_000;
 /// How long after a write the remote instance list may still show earlier writes, in milliseconds.
 const STALE_WRITE_WINDOW_MS: u64 = 3_000;
-/// Maximum number of tracked writes.
+/// Maximum number of recent writes to the remote registry that are tracked per instance.
 const TRACKED_WRITES_MAX: usize = 16;
 
 /// A part of an instance that can change independently.
@@ -71,15 +71,16 @@ pub(super) enum WriteAttempt {
     Retry,
 }
 
-/// Merge state of an instance that exists on both sides.
+/// Merge state of an instance that exists in both registries.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InstanceMerge {
-    /// The merge base: the last value of each field that was equal on both sides. `None` until the first comparison.
+    /// The merge base: the last value of each field that was equal in both registries. `None` until the first
+    /// comparison.
     pub(super) base: Option<Arc<Instance>>,
     /// Remote writes that may still appear in the remote instance list, oldest first.
     sent: Vec<Arc<Instance>>,
-    /// Values that this cluster previously wrote for the address. The remote registry may list them until both sides
-    /// are in sync.
+    /// Values that this cluster previously wrote for the address. The remote registry may list them until
+    /// both registries are in sync.
     earlier: Vec<Arc<Instance>>,
     /// Time of the last write, in milliseconds.
     sent_ms: u64,
@@ -106,7 +107,8 @@ impl InstanceMerge {
         }
     }
 
-    /// Whether both sides have set one field to different values, so that [`InstanceMerge::merge`] discards one of them.
+    /// Whether both registries have set one field to different values, so that [`InstanceMerge::merge`]
+    /// discards one of them.
     pub(super) fn is_conflict(&self, here: &Instance, there: &Instance) -> bool {
         let Some(base) = &self.base else { return false };
         let names = here.metadata.iter().chain(there.metadata.iter());
@@ -120,7 +122,7 @@ impl InstanceMerge {
         })
     }
 
-    /// Merges the current local and remote values, and returns the instance that both sides must have.
+    /// Merges the current local and remote values, and returns the instance that both registries must have.
     pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
         let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
         let is_echo = |field: Field<'_>| {
@@ -199,12 +201,12 @@ impl InstanceMerge {
         Some(attempt)
     }
 
-    /// Restarts the confirmation timeout when a planned write is actually sent.
+    /// Restarts the timeout for a write to appear in the remote instance list. Called when the write is sent.
     pub(super) fn record_write_sent(&mut self, now_ms: u64) {
         self.sent_ms = now_ms;
     }
 
-    /// Returns the remote writes that are not confirmed yet.
+    /// Returns the writes that the remote instance list has not confirmed yet.
     pub(super) fn unconfirmed_writes(&self) -> &[Arc<Instance>] {
         &self.sent
     }
@@ -215,7 +217,7 @@ impl InstanceMerge {
     }
 }
 
-/// Returns the operator patches that turn `before` into `after`.
+/// Returns the instance override patches that turn `before` into `after`.
 pub(super) fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
     let given = after.metadata.iter();
     let given: Metadata = given
@@ -289,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn hidden_registration_is_retried() {
+    fn registration_missing_from_remote_list_is_retried() {
         let (mut link, off, on) = (
             synced_state(),
             test_instance(1.0, false),
@@ -340,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn change_can_be_reverted_once_listed() {
+    fn change_can_be_reverted_after_remote_registry_lists_it() {
         let (mut link, off, on) = (
             synced_state(),
             test_instance(1.0, false),

@@ -1,7 +1,7 @@
-//! Local copies of instances that applications registered in the remote registry.
+//! Local mirrors of instances that applications registered in the remote registry.
 //!
-//! An application that is registered in both registries also has a local copy of its remote instance. That copy stays
-//! hidden until the application deregisters locally.
+//! An application that is registered in both registries also has a local mirror of its remote instance. That
+//! mirror stays hidden until the application deregisters locally.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -15,13 +15,13 @@ use crate::model::Endpoint;
 /// How long Nacos keeps an instance disabled after it disappears, in milliseconds.
 const DISABLED_RETENTION_MS: u64 = 60_000;
 
-/// Sync state of the local copies of remote instances, in addition to the data in the registry.
+/// Sync state of the local mirrors of remote instances, in addition to the data in the registry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LocalCopies {
     /// Instances with a local change that is in flight to the remote registry.
     edited: BTreeMap<Endpoint, InstanceMerge>,
-    /// Copies of disabled instances that disappeared remotely, with the time of disappearance in
-    /// milliseconds. If the application starts locally, the copy keeps its instance disabled
+    /// Mirrors of disabled instances that disappeared remotely, with the time of disappearance in
+    /// milliseconds. If the application starts locally, the mirror keeps its instance disabled
     /// (`naming::service`) until the remote registry shows whether an operator intended that.
     held: BTreeMap<Endpoint, u64>,
 }
@@ -65,7 +65,7 @@ impl LocalCopies {
                 ours.contains(&address(endpoint)) || sorted.addresses.contains(&address(endpoint));
             let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_offline();
             let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
-            // Operator changes are applied before the local copies of remote instances are removed.
+            // Operator changes are applied before the local mirrors of remote instances are removed.
             if can_hold && !created.is_listed(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {
@@ -94,9 +94,9 @@ impl LocalCopies {
     }
 }
 
-/// Merges local operator overrides with the remotely listed instance. The merge base is the stored local copy of the
-/// instance, which reflects the previous list. While the remote edit may expire by itself (`may_end`), the local value
-/// wins unless the instance goes offline. The edit is reapplied afterwards.
+/// Merges local operator overrides with the remotely listed instance. The merge base is the stored local
+/// mirror of the instance, which reflects the previous list. While the remote edit may expire by itself
+/// (`may_end`), the local value wins unless the instance goes offline. The edit is reapplied afterwards.
 fn propagate_edits(
     sides: ServiceSyncSnapshot<'_>,
     endpoint: &Endpoint,

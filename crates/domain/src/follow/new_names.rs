@@ -6,7 +6,8 @@
 /// Maximum number of rows to read for each new name.
 const ROWS_PER_NEW_NAME_MAX: usize = 40;
 
-/// A search for new names. The caller fetches the rows that the search requests.
+/// A binary search for unknown names in a sorted remote list. The caller fetches the rows that the search
+/// requests.
 #[derive(Debug)]
 pub struct NewNameSearch<'a, K> {
     /// The names that are already known, sorted.

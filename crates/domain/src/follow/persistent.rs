@@ -1,5 +1,5 @@
-//! Sync of the persistent instances of a service. Neither side owns them, and they need no heartbeats. Their existence
-//! is synced like that of configs, and their settings are merged field by field.
+//! Sync of the persistent instances of a service. Neither registry owns them, and they need no heartbeats.
+//! Their existence is synced like that of configs, and their settings are merged field by field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,13 +19,14 @@ const STALE_LISTING_MS: u64 = 5_000;
 #[derive(Clone, Debug, Default)]
 struct PersistentInstanceSync {
     merge_state: InstanceMerge,
-    /// The sync record in the replicated state. It is stored only after both sides were *observed* to be equal.
+    /// The replicated sync state of the instance. It is stored only after both registries were *observed*
+    /// to be equal.
     record: Option<SyncRecord>,
     /// The health status that the remote registry last listed.
     healthy: Option<bool>,
     /// Time of the remote deregistration, in milliseconds.
     deregistered_ms: Option<u64>,
-    /// Whether a change was discarded since the sync record was stored. The next record includes the conflict.
+    /// Whether a conflict discarded a change to the instance. This is saved with the next last-synced state.
     has_conflict: bool,
 }
 
@@ -100,7 +101,7 @@ impl PersistentSyncStates {
 }
 
 impl PersistentInstanceSync {
-    /// Decides what to do if the instance is missing on one side.
+    /// Decides what to do if the instance is missing in one registry.
     fn next_sync_step(
         &self,
         sides: ServiceSyncSnapshot<'_>,
@@ -115,7 +116,7 @@ impl PersistentInstanceSync {
         }
     }
 
-    /// Records a conflict if both sides differ from the sync record and from each other.
+    /// Records a conflict if both registries differ from the sync state record and from each other.
     fn detect_conflict(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,

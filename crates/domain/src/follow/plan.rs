@@ -1,4 +1,4 @@
-//! Input and output types of the comparison of one service.
+//! Input and output types for comparing one service between this cluster and a remote registry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub enum InstanceOrigin {
     /// The instance has the sync marker (a metadata entry) of this cluster. After an edit in the Nacos
     /// console, the next instance at that address inherits the marker.
     ByThisCluster,
-    /// The sync worker of another cluster registered the instance.
+    /// The registry sync worker of another cluster registered the instance.
     ByOtherCluster,
 }
 
@@ -25,7 +25,7 @@ pub enum InstanceOrigin {
 pub struct RemoteInstance {
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the metadata entry that marks a synced instance.
+    /// Settings of the instance, without the metadata entry that marks a mirrored instance.
     pub registered: Registered,
     /// Who registered the instance.
     pub origin: InstanceOrigin,
@@ -34,8 +34,8 @@ pub struct RemoteInstance {
 /// A service as listed by the remote registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RemoteService {
-    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC while the sync
-    /// worker keeps a synced instance at that address alive over HTTP.
+    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC
+    /// while the registry sync worker keeps a mirrored instance at that address alive over HTTP.
     pub ephemeral: Vec<RemoteInstance>,
     /// The persistent instances.
     pub persistent: BTreeMap<Endpoint, Registered>,
@@ -56,7 +56,7 @@ impl RemoteService {
 pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
-    /// The side that wins if a persistent instance initially exists in both registries.
+    /// The registry that wins if a persistent instance initially exists in both registries.
     pub conflict_winner: Side,
     /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
@@ -80,7 +80,7 @@ pub struct ServiceSyncSnapshot<'a> {
 /// The kind of remote instance that a write targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteTarget {
-    /// The remote copy of a locally registered instance.
+    /// The remote mirror of a locally registered instance.
     Copy,
     /// An instance that its application registered remotely.
     Application,
@@ -110,7 +110,7 @@ pub struct RemoteWrite {
     pub target: WriteTarget,
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the metadata entry that marks a synced instance.
+    /// Settings of the instance, without the metadata entry that marks a mirrored instance.
     pub registered: Registered,
 }
 
@@ -118,23 +118,23 @@ pub struct RemoteWrite {
 /// actions again.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SyncPlan {
-    /// Sync records to store in or delete from the replicated state.
+    /// Sync state records to store in or delete from the replicated state.
     pub records: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
     /// Persistent instances to register locally.
     pub stored: Vec<(Endpoint, Registered)>,
-    /// Operator patches to apply locally.
+    /// Instance overrides to apply in this cluster.
     pub patches: Vec<(Endpoint, OverridePatch)>,
-    /// Local copies of remote instances to register, or to remove immediately.
+    /// Local mirrors of remote instances to register, or to remove immediately.
     pub copies: Vec<(Endpoint, Option<Registered>)>,
-    /// Local copies of remote instances to remove, subject to the removal limits.
+    /// Local mirrors of remote instances to remove, subject to the mass-removal safeguards.
     pub stale_copies: Vec<(Endpoint, RemovalEffect)>,
-    /// Persistent instances to remove from the given side, subject to the removal limits.
+    /// Persistent instances to remove from the given registry, subject to the mass-removal safeguards.
     pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
     pub writes: Vec<RemoteWrite>,
-    /// Remote copies of local instances to stop tracking after the writes.
+    /// Mirrored instances in the remote registry that are no longer tracked once the writes are done.
     pub finished_copies: Vec<Endpoint>,
-    /// Persistent instances that both sides have changed.
+    /// Persistent instances that both registries have changed.
     pub conflicts: Vec<Endpoint>,
     /// The reason why the service cannot be synced, if any.
     pub skip_reason: Option<&'static str>,
@@ -143,7 +143,7 @@ pub struct SyncPlan {
 }
 
 impl SyncPlan {
-    /// Whether there is nothing to do.
+    /// Whether the plan contains no sync actions.
     pub fn is_idle(&self) -> bool {
         let (skip_reason, applications) = (self.skip_reason, self.applications);
         *self
@@ -195,8 +195,8 @@ impl SyncPlan {
     }
 }
 
-/// Hashes the weight, `enabled` flag and metadata. The hash is stored in sync records, so it must be stable across
-/// versions.
+/// Hashes the weight, `enabled` flag and metadata. The hash is stored in sync state records, so it must be
+/// stable across versions.
 pub fn instance_md5<'a>(
     weight: f64,
     enabled: bool,
@@ -211,14 +211,14 @@ pub(super) fn md5(instance: &Instance) -> Md5 {
     instance_md5(instance.weight, instance.enabled, instance.metadata.iter())
 }
 
-/// Returns the sync record for an instance that is identical on both sides.
+/// Returns the sync state record for an instance that is identical in both registries.
 pub(super) fn in_sync_record(instance: &Instance) -> SyncRecord {
     SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5(instance)), None)
 }
 
-/// Reconstructs the merge base from the sync record alone, after another node ran the sync. The side that changed since
-/// then wins. If both changed, the local side wins, except that an instance that is offline on either side stays
-/// offline.
+/// Reconstructs an instance's merge base from its last-synced MD5s after a leader change. The registry that
+/// changed since then wins. If both changed, the local side wins, except that an instance that is offline in
+/// either registry stays offline.
 pub(super) fn merge_base_from_record(
     note: SyncRecord,
     here: &Arc<Instance>,

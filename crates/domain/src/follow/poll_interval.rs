@@ -1,14 +1,14 @@
-//! The delay between two comparisons of the sync worker.
+//! The delay between two comparisons of this cluster with a remote registry.
 
 use std::time::Duration;
 
-/// Minimum pause between comparisons. If an application registers remotely at the address of its synced instance, Nacos
-/// 2 lists the address twice until the next comparison.
+/// Minimum pause between comparisons. If an application registers remotely at the address of its mirrored
+/// instance, Nacos 2 lists the address twice until the next comparison.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
-/// Returns the pause after a comparison. Listing takes longer with more data, so the pause is `times` the time taken to
-/// list both sides, capped at `max`. Copying time counts towards the pause: after a long copy, the next comparison
-/// starts immediately.
+/// Returns the pause after a comparison. Listing takes longer with more data, so the pause is `times` the
+/// time taken to list both registries, capped at `max`. Copying time counts towards the pause: after a long
+/// copy, the next comparison starts immediately.
 pub fn pause_after_comparison(listing: Duration, copying: Duration, times: u32, max: Duration) -> Duration {
     let pause = (listing * times).min(max);
     pause.saturating_sub(copying).max(PAUSE_MIN)
@@ -19,7 +19,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn copy_time_counts_towards_pause() {
+    fn time_spent_syncing_shortens_poll_interval() {
         let of = |listing, copying| {
             let (listing, copying) = (Duration::from_secs(listing), Duration::from_secs(copying));
             pause_after_comparison(listing, copying, 9, Duration::from_secs(60)).as_millis()

@@ -1,10 +1,11 @@
-//! Remote copies of instances that applications registered in this cluster.
+//! Remote mirrors of instances that applications registered in this cluster.
 //!
 //! Only instances registered by applications are copied, never copies. A remote instance is a copy if it has the marker
 //! of this cluster *and* the replicated state lists it. The marker alone is not sufficient: an edit in the Nacos
 //! console passes it on to the next instance at that address.
 //!
-//! An application is identified by its IP address and port. If it registers on both sides, its remote copy is removed.
+//! An application is identified by its IP address and port. If it registers in both registries, its remote
+//! mirror is removed.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -18,12 +19,12 @@ use super::{Registered, SyncRecord};
 use crate::model::Endpoint;
 use crate::naming::{Instance, preserved};
 
-/// How long the remote registry may still list a synced instance after its deregistration, in milliseconds.
+/// How long the remote registry may still list a mirrored instance after its deregistration, in milliseconds.
 const STALE_LISTING_MS: u64 = 5_000;
 /// Retry interval for a failed deregistration, in milliseconds.
 const DEREGISTER_RETRY_MS: u64 = 2_000;
-/// Nacos drops an edit 60 to 65 s after any deregistration at its address, even if another client has registered that
-/// address. This is the window in which that can happen, in milliseconds.
+/// Nacos drops an operator's instance override 60 to 65 s after any deregistration at its address, even if
+/// another client has registered that address. This is the window in which that can happen, in milliseconds.
 const EDIT_EXPIRY_WINDOW_MS: std::ops::Range<u64> = 58_000..70_000;
 
 /// IP address and port.
@@ -45,20 +46,21 @@ pub(super) struct ClassifiedInstances<'a> {
 #[derive(Clone, Debug, Default)]
 struct RemoteCopy {
     merge_state: InstanceMerge,
-    /// The sync record in the replicated state. An instance is never copied to the remote registry without a record,
-    /// because the next leader must know all copied instances.
+    /// The replicated sync state of the instance. An instance is never copied to the remote registry
+    /// without a record, because the next leader must know all copied instances.
     record: Option<SyncRecord>,
-    /// The registered settings; `None` if this node has not compared the synced instance yet.
+    /// The registered settings; `None` if this node has not compared the mirrored instance yet.
     content: Option<Registered>,
     /// The instance as the remote registry last listed it.
     listed: Option<Arc<Instance>>,
     /// Time of deregistration, in milliseconds.
     deregistered_ms: Option<u64>,
-    /// Whether the application was also registered remotely when the copy was deregistered.
+    /// Whether the application was also registered remotely when its mirrored instance was deregistered.
     was_dual_registered: bool,
 }
 
-/// The remote copies of one service, including recently deregistered ones.
+/// The instances of one service that are mirrored to the remote registry, including recently deregistered
+/// ones.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RemoteCopies(BTreeMap<Endpoint, RemoteCopy>);
 
@@ -69,8 +71,8 @@ pub const HEARTBEAT_METADATA_KEYS: [&str; 3] = [
     preserved::DELETE_TIMEOUT,
 ];
 
-/// Strips the heartbeat settings from an instance. The sync worker sends a heartbeat every 5 s, so the synced instance
-/// would expire with a shorter timeout.
+/// Strips the heartbeat settings from an instance. The registry sync worker sends a heartbeat every 5 s, so
+/// the mirrored instance would expire with a shorter timeout.
 pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
     if HEARTBEAT_METADATA_KEYS
         .iter()
@@ -156,13 +158,14 @@ impl RemoteCopies {
         Some(copy.content.as_ref())
     }
 
-    /// Whether the synced instance has appeared in a remote list, so that operator edits at its address are known.
+    /// Whether the mirrored instance has appeared in a remote list, so that operator edits at its address are
+    /// known.
     pub(super) fn is_listed(&self, endpoint: &Endpoint) -> bool {
         let copy = self.0.get(endpoint);
         copy.is_some_and(|copy| copy.is_active() && copy.listed.is_some())
     }
 
-    /// Whether the operator edit of an application's remote instance may expire now, because a synced
+    /// Whether the operator edit of an application's remote instance may expire now, because a mirrored
     /// instance at the same address was deregistered.
     pub(super) fn edit_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
         let ended_ms = self
@@ -195,8 +198,8 @@ impl RemoteCopy {
         self.record.is_some() && self.deregistered_ms.is_none()
     }
 
-    /// Whether the metadata of the synced instance was replaced, which Nacos 1 and r-nacos allow. An application that
-    /// registered in its place would have the same metadata as it has locally.
+    /// Whether the metadata of the mirrored instance was replaced, which Nacos 1 and r-nacos allow. An
+    /// application that registered in its place would have the same metadata as it has locally.
     fn has_lost_marker(&self, sides: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
         let theirs = without_heartbeat_settings(&listed.registered.instance);
         let differs =
@@ -209,8 +212,8 @@ impl RemoteCopy {
             && here.is_some_and(differs)
     }
 
-    /// Starts syncing a new instance. A remote list may still show the previous synced instance, and an edit by this
-    /// cluster may outlive that instance.
+    /// Starts syncing a new instance. A remote list may still show the previous mirrored instance, and an
+    /// edit by this cluster may outlive that instance.
     fn start_sync(&mut self, now_ms: u64, registered: &Registered) {
         let has_just_ended = self
             .deregistered_ms
@@ -224,7 +227,7 @@ impl RemoteCopy {
         self.merge_state = InstanceMerge::new(&plain, earlier.collect(), self.merge_state.is_edited);
     }
 
-    /// Registers the synced instance in the remote registry and propagates changes in both directions.
+    /// Registers the mirrored instance in the remote registry and propagates changes in both directions.
     fn sync_copy(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
@@ -259,8 +262,8 @@ impl RemoteCopy {
             plan.records
                 .push((WriteTarget::Copy, endpoint.clone(), Some(in_sync_record(&here))));
         }
-        // The copy can have heartbeat settings if an operator edit preserved them, or if rnacos 0.3
-        // registered it.
+        // The mirrored instance can have heartbeat settings if an operator edit preserved them, or if rnacos
+        // 0.3 registered it.
         let has_beat_times = self.listed.is_none()
             && listed.map(|listed| &listed.instance) != there.as_ref()
             && there.is_some();
@@ -280,8 +283,8 @@ impl RemoteCopy {
             self.merge_state.is_edited = true;
             plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
-        // The edit must exist before its sync marker is removed. Otherwise Nacos would create an edit that enables the
-        // instance.
+        // Create the remote override before removing the sync marker from it. Otherwise Nacos would create an
+        // override that enables the instance.
         if sides.rules.keeps_edits && wanted.instance != here {
             plan.add_remote_write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
         }
@@ -298,8 +301,8 @@ impl RemoteCopy {
         attempt: Option<WriteAttempt>,
     ) -> bool {
         let is_overridden = sides.local.overrides.contains_key(endpoint);
-        // An edit replaces the previous edit, which is unknown until the instance is listed. So a newly
-        // synced instance is edited only if it might receive traffic.
+        // A remote override replaces the previous one, which is unknown until the instance is listed. So a
+        // newly mirrored instance gets an override only if it might receive traffic.
         let is_held = sides
             .local
             .copies
@@ -316,7 +319,8 @@ impl RemoteCopy {
         }
     }
 
-    /// Removes the synced instance from the remote registry. Returns whether the instance must still be tracked.
+    /// Removes the mirrored instance from the remote registry. Returns whether the instance must still be
+    /// tracked.
     fn remove_copy(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
@@ -337,7 +341,7 @@ impl RemoteCopy {
         let has_returned = sorted.addresses.contains(&address(endpoint));
         self.was_dual_registered = listed.is_some() && has_returned;
         if listed.is_none() && has_returned {
-            // The application has registered remotely in place of the synced instance.
+            // The application has registered remotely in place of the mirrored instance.
             return true;
         }
         let mut last = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
@@ -349,8 +353,8 @@ impl RemoteCopy {
             && self.merge_state.is_edited
             && (listed.is_some() || self.listed.is_some())
         {
-            // The remote edit outlives the synced instance. The edit must keep neither the sync marker nor the disabled
-            // state from the application's shutdown.
+            // The remote override outlives the mirrored instance, so it must keep neither the sync marker nor
+            // the disabled state from the application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
             last.instance = sides.local.with_overrides(endpoint, &last.instance);
             plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &last);

@@ -1,4 +1,4 @@
-//! Decides when a removal on one side is propagated to the other.
+//! Decides when a removal in one registry is propagated to the other during a live migration.
 //!
 //! A restarting server can return an incomplete list without any error. The more entries disappear together, the less
 //! likely it is that they were removed on purpose:
@@ -39,7 +39,7 @@ pub enum RemovalEffect {
     Observed,
 }
 
-/// Tracks pending and recent removals for one kind of entry on one side.
+/// Guards one registry against mass removal of configs or instances by tracking pending and recent removals.
 #[derive(Debug)]
 pub struct RemovalGuard<K> {
     /// Pending removals, with the time of the first list that omitted the entry, in milliseconds.
@@ -53,11 +53,11 @@ pub struct RemovalGuard<K> {
 struct RemovalBatch {
     at_ms: u64,
     count: usize,
-    /// Number of removed entries that were not replaced.
+    /// Number of removals, excluding instances whose applications appear to have migrated.
     lost: usize,
 }
 
-/// The removal decisions of one comparison.
+/// Which missing configs or instances are removed now, and how many removals must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemovalDecision<K> {
     /// Entries to remove now.
@@ -299,7 +299,8 @@ mod tests {
             decision_counts(&removals.decide_removals(30_000, last(), 0, Some(0))),
             (5, 0, 0)
         );
-        // Entries without replacements still require confirmation, and do not delay the others.
+        // Removals of instances that have not migrated still require confirmation, and do not delay other
+        // removals.
         let mut removals = RemovalGuard::default();
         let both = || [last(), missing_entries(5..8, LeavesOthers)].concat();
         assert_eq!(
@@ -319,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn observed_removals_wait_only_in_bulk() {
+    fn removals_by_running_remote_registry_are_delayed_only_in_bulk() {
         let mut removals = RemovalGuard::default();
         for (gone, kept, expected) in [(10, 0, (10, 0, 0)), (30, 30, (30, 0, 0)), (11, 10, (0, 0, 11))] {
             let judged = removals.decide_removals(0, missing_entries(0..gone, Observed), kept, None);

@@ -13,7 +13,7 @@ use crate::model::Endpoint;
 const MIXED_INSTANCE_TYPES_REASON: &str =
     "the service has persistent instances in one registry and ephemeral instances in the other";
 
-/// The sync state of one service. Only its sync records survive a leader change.
+/// The sync state of one service. Only its sync state records survive a leader change.
 #[derive(Clone, Debug, Default)]
 pub struct ServiceSyncState {
     remote: RemoteCopies,
@@ -29,8 +29,8 @@ pub struct ServiceSyncState {
 }
 
 impl ServiceSyncState {
-    /// Compares both sides. The returned plan is assumed to be attempted; actions that have no visible effect are
-    /// planned again after a delay.
+    /// Compares both registries. The returned plan is assumed to be attempted; actions that have no visible
+    /// effect are planned again after a delay.
     pub fn compare(&mut self, sides: ServiceSyncSnapshot<'_>) -> SyncPlan {
         let (there, here) = (sides.remote, sides.local);
         let mut plan = SyncPlan::default();
@@ -71,8 +71,8 @@ impl ServiceSyncState {
         }
     }
 
-    /// Loads the sync record of an instance from the replicated state. Called on startup, and after a record from a
-    /// plan is stored.
+    /// Loads the sync state record of an instance from the replicated state. Called on startup, and after a
+    /// record from a plan is stored.
     pub fn set_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match target {
             WriteTarget::Persistent => self.persistent.set_sync_record(endpoint, note),
@@ -80,8 +80,9 @@ impl ServiceSyncState {
         }
     }
 
-    /// Records when the planned write of a persistent instance was sent. A slow pass sends it long after planning. If
-    /// the write were forgotten before it is listed, it would count as a new remote instance and undo a local deletion.
+    /// Records when the planned write of a persistent instance was sent. A slow sync cycle sends it long
+    /// after planning. If the write were forgotten before it is listed, it would count as a new remote
+    /// instance and undo a local deletion.
     pub fn record_write_sent(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.persistent.record_write_sent(now_ms, endpoint);
     }

@@ -1,19 +1,19 @@
-//! The sync base: the MD5s of a config, persistent instance or namespace when it was last in sync between this cluster
-//! and a remote registry. Import, `follow` and export share the same sync records, so each of them can detect which
-//! side has changed since any of them last ran.
+//! The last-synced state: the MD5s of a config, persistent instance or namespace when it was last in sync
+//! between this cluster and a remote registry. Import, `follow` and export share the same sync state records,
+//! so each of them can detect which side has changed since any of them last ran.
 
 use std::collections::BTreeMap;
 
 use super::{BaseMd5s, SyncKey};
 use crate::model::{ConfigKey, Md5, without_credentials};
 
-/// Identifies the registry of a sync record by a hash of its address. The hash is persisted, so it must be stable
-/// across versions.
+/// Identifies the registry of a sync state record by a hash of its address. The hash is persisted, so it must
+/// be stable across versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RegistryId(pub u64);
 
 impl RegistryId {
-    /// The registry of the current sync task, regardless of its address.
+    /// Placeholder ID for the remote registry that is currently being synced, regardless of its address.
     pub const CURRENT_SYNC_TASK: RegistryId = RegistryId(0);
 
     /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
@@ -31,8 +31,8 @@ impl RegistryId {
         RegistryId(hash.max(1))
     }
 
-    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::CURRENT_SYNC_TASK`], which is internal to the sync
-    /// worker.
+    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::CURRENT_SYNC_TASK`], which is
+    /// internal to the registry sync worker.
     pub fn from_hex(text: &str) -> Option<RegistryId> {
         u64::from_str_radix(text, 16)
             .ok()
@@ -47,7 +47,7 @@ impl std::fmt::Display for RegistryId {
     }
 }
 
-/// The sync base of one config, persistent instance or namespace.
+/// The last-synced state of one config, persistent instance or namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncBaseEntry {
     /// The config, instance or namespace.
@@ -59,10 +59,10 @@ pub struct SyncBaseEntry {
 }
 
 impl BaseMd5s {
-    /// The sync base of a namespace, which records only that it existed on both sides.
+    /// The last-synced state of a namespace, which records only that it existed in both registries.
     pub const NAMESPACE_EXISTS: BaseMd5s = BaseMd5s::with_same_md5(Md5([0; 16]));
 
-    /// Creates a sync base with the same MD5 on both sides.
+    /// Creates a last-synced state with the same MD5 in both registries.
     pub const fn with_same_md5(md5: Md5) -> BaseMd5s {
         BaseMd5s {
             remote: md5,
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn base_applies_by_address_or_if_most_configs_are_unchanged() {
+    fn registry_is_recognized_by_address_or_unchanged_configs() {
         let (database, node) = (
             RegistryId::from_address("db:3306/nacos"),
             RegistryId::from_address("node"),

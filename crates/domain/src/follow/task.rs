@@ -1,22 +1,22 @@
-//! The sync task and its records in the replicated state, which let any node resume the sync.
+//! The replicated state of a sync with a remote registry, which lets any node resume the sync.
 
 use super::{BaseMd5s, Registered, RegistryId, Side, SyncStep, compare, compare_read_only};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_credentials};
 
-/// Maximum length in bytes of each string in a task, and of a report.
+/// Maximum length in bytes of each option of a registry sync task, and of its progress report.
 pub const SYNC_STRING_BYTES_MAX: usize = 64 << 10;
 
-/// A sync task: the remote registry and the sync options.
+/// A registry sync task: the remote registry and the sync options.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct SyncTask {
-    /// The address of the registry. Since feature level 4, it may be a comma-separated list of node addresses. Version
-    /// 0.3 stored it with credentials, so display [`SyncTask::public_url`] instead.
+    /// The address of the registry. Since feature level 4, it may be a comma-separated list of node
+    /// addresses. rnacos 0.3 stored it with credentials, so display [`SyncTask::public_url`] instead.
     pub url: Box<str>,
     /// Username for the remote registry; empty for none.
     pub user: Box<str>,
     /// Password of the user. Backups without secrets do not contain it.
     pub password: Box<str>,
-    /// The side that wins if both have changed a config.
+    /// The registry that wins if both have changed a config.
     pub conflict_winner: Side,
     /// The namespaces to sync; empty for all.
     pub namespaces: Vec<NamespaceId>,
@@ -26,30 +26,30 @@ pub struct SyncTask {
     pub is_read_only: bool,
     /// Whether configs that the remote registry can decrypt are stored locally as plain text. Requires feature level 4.
     pub decrypts: bool,
-    /// The current phase of the task.
+    /// The current phase of the registry sync task.
     pub phase: SyncPhase,
     /// Number of times an operator has confirmed pending removals.
     pub confirmed: u64,
-    /// The registry IDs under which earlier imports, exports and tasks stored a sync base for this registry.
-    /// Requires feature level 5.
+    /// The IDs under which earlier imports, exports and syncs stored the last-synced state of this remote
+    /// registry. Requires feature level 5.
     pub bases: Vec<RegistryId>,
 }
 
 impl SyncTask {
-    /// Whether the task syncs a namespace.
+    /// Whether the registry sync task syncs a namespace.
     pub fn includes_namespace(&self, namespace: &NamespaceId) -> bool {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
-    /// Whether the task uses this sync record as its merge base. Other records belong to another registry or
-    /// to other namespaces.
+    /// Whether this last-synced state belongs to the remote registry and the namespaces that are being
+    /// synced.
     pub fn uses_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
         let registry = note.registry();
         registry == RegistryId::CURRENT_SYNC_TASK
             || (self.bases.contains(&registry) && self.includes_namespace(&about.namespace_id()))
     }
 
-    /// The ID under which the sync records of this task are kept after it ends.
+    /// The registry ID under which the last-synced state is kept after the sync ends.
     pub fn registry_id(&self) -> RegistryId {
         let ids: Vec<_> = self.urls().map(RegistryId::from_address).collect();
         let known = ids.iter().find(|id| self.bases.contains(id));
@@ -74,7 +74,7 @@ impl SyncTask {
         self.url.split(',')
     }
 
-    /// Whether the task requires feature level 4, which version 0.3 does not support.
+    /// Whether the registry sync task requires feature level 4, which rnacos 0.3 does not support.
     pub fn uses_sync_options(&self) -> bool {
         self.decrypts || self.url.contains(',')
     }
@@ -97,8 +97,8 @@ impl SyncTask {
         }
     }
 
-    /// Checks that `next` may replace this task. With `can_move`, the address may differ: the proposer has verified
-    /// that it points to the same registry.
+    /// Checks that `next` may replace this registry sync task. With `can_move`, the address may differ: the
+    /// proposer has verified that it points to the same registry.
     ///
     /// # Errors
     /// `next` targets another registry, which does not have the instances synced so far, or uses a different sync mode.
@@ -121,18 +121,18 @@ impl std::fmt::Debug for SyncTask {
     }
 }
 
-/// The phase of a sync task.
+/// The phase of a registry sync task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum SyncPhase {
-    /// Keeps both sides in sync.
+    /// Keeps both registries in sync.
     #[default]
     Running,
     /// Only sends heartbeats for the instances that were copied to the remote registry. A restored cluster starts in
     /// this phase.
     Paused,
-    /// Removes the synced instances, then deletes the task.
+    /// Removes the mirrored instances, then deletes the registry sync task.
     Ending,
-    /// Deletes the task without contacting the remote registry.
+    /// Deletes the registry sync task without contacting the remote registry.
     Dropping,
 }
 
@@ -150,21 +150,21 @@ impl SyncPhase {
 /// The sync progress as JSON. It is opaque to the state machine.
 pub type SyncProgressJson = Box<str>;
 
-/// The key of a sync record.
+/// Identifies a config, instance or namespace that is synced with a remote registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SyncKey {
-    /// A config.
+    /// The key of a synced config.
     Config(ConfigKey),
-    /// A persistent instance.
+    /// The service and endpoint of a synced persistent instance.
     Persistent(ServiceKey, Endpoint),
     /// A local instance that was copied to the remote registry.
     Copy(ServiceKey, Endpoint),
-    /// A namespace. Requires feature level 5.
+    /// The ID of a synced namespace. Requires feature level 5.
     Namespace(NamespaceId),
 }
 
 impl SyncKey {
-    /// Returns the namespace of the entry.
+    /// Returns the namespace of the synced object.
     pub fn namespace_id(&self) -> NamespaceId {
         match self {
             SyncKey::Config(key) => key.namespace_id(),
@@ -174,10 +174,10 @@ impl SyncKey {
     }
 }
 
-/// A sync record: the replicated state that is kept for one synced entry.
+/// The replicated sync state of one config, instance or namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncRecord {
-    /// The state when both sides were last in sync.
+    /// The state when both registries were last in sync.
     InSync {
         /// The local and remote MD5s at the last sync.
         md5s: BaseMd5s,
@@ -191,7 +191,7 @@ pub enum SyncRecord {
 }
 
 impl SyncRecord {
-    /// Creates the record of the current sync task for an entry that is in sync.
+    /// Creates the last-synced state of an object for the remote registry that is currently being synced.
     pub fn for_current_task(md5s: BaseMd5s, loser_md5: Option<Md5>) -> SyncRecord {
         let registry = RegistryId::CURRENT_SYNC_TASK;
         SyncRecord::InSync {
@@ -201,7 +201,7 @@ impl SyncRecord {
         }
     }
 
-    /// Creates the sync base record for a registry that is not being synced.
+    /// Creates the last-synced state of an object for a remote registry that is not currently being synced.
     pub fn from_sync_base(md5s: BaseMd5s, registry: RegistryId) -> SyncRecord {
         SyncRecord::InSync {
             md5s,
@@ -219,7 +219,7 @@ impl SyncRecord {
         }
     }
 
-    /// Returns the registry that the record refers to.
+    /// Returns the ID of the remote registry that the object was synced with.
     pub fn registry(self) -> RegistryId {
         match self {
             SyncRecord::InSync { registry, .. } => registry,
@@ -245,34 +245,35 @@ impl SyncRecord {
     }
 }
 
-/// A change to the sync task or its records.
+/// A change to the registry sync task or its per-object sync state.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SyncEdit {
-    /// Starts a sync task, or updates the options of the current one.
+    /// Starts a registry sync task, or updates the options of the current one.
     Begin(SyncTask),
-    /// Sets the phase of the task.
+    /// Sets the phase of the registry sync task.
     SetPhase(SyncPhase),
     /// Confirms the pending removals on behalf of an operator.
     Confirm,
-    /// Stores or deletes sync records. The batch size limit of naming commands applies.
+    /// Stores or deletes sync state records. The batch size limit of naming commands applies.
     PutRecords(Vec<(SyncKey, Option<SyncRecord>)>),
-    /// Registers, updates or removes local copies of remote instances. The batch size limit of naming
+    /// Registers, updates or removes local mirrors of remote instances. The batch size limit of naming
     /// commands applies.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
     /// Reports the sync progress.
     Report(SyncProgressJson),
-    /// Deletes the task. All synced instances must have been removed and, below feature level 5, all sync
-    /// records.
+    /// Deletes the registry sync task. All mirrored instances must have been removed and, below feature level
+    /// 5, all sync state records.
     End,
 }
 
 impl SyncEdit {
-    /// Whether the change requires feature level 4, which version 0.3 does not support.
+    /// Whether the change requires feature level 4, which rnacos 0.3 does not support.
     pub fn uses_sync_options(&self) -> bool {
         matches!(self, SyncEdit::Begin(task) if task.uses_sync_options())
     }
 
-    /// Whether the change affects the sync base, which version 0.4 does not support.
+    /// Whether the change uses last-synced state shared with imports and exports, which rnacos 0.4 does not
+    /// support.
     pub fn uses_sync_base(&self) -> bool {
         let is_base = |(about, note): &(SyncKey, Option<SyncRecord>)| {
             matches!(about, SyncKey::Namespace(_))
@@ -286,16 +287,16 @@ impl SyncEdit {
     }
 }
 
-/// The reason why a change to the sync task was rejected.
+/// The reason why a change to the registry sync task was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum SyncEditRejection {
     /// Another registry is being synced.
     #[error("this cluster is already syncing with another registry; finish that sync first")]
     Busy,
-    /// There is no sync task.
+    /// There is no registry sync task.
     #[error("this cluster is not syncing with another registry")]
     NoTask,
-    /// Synced instances or sync records remain.
-    #[error("the sync state has not been fully cleaned up yet")]
+    /// Mirrored instances or sync state records remain.
+    #[error("the registry sync cannot end until its mirrored instances and sync state are removed")]
     NotEmpty,
 }

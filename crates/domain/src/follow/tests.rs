@@ -1,4 +1,4 @@
-//! Tests of tasks, sync records and service edge cases that the simulation does not cover.
+//! Tests of syncing with a remote registry: edge cases that the migration simulation does not cover.
 
 mod simulation;
 
@@ -33,7 +33,7 @@ fn conflict_record_survives_config_change() {
 }
 
 #[test]
-fn task_update_cannot_change_registry() {
+fn sync_task_update_cannot_change_remote_registry() {
     let task = |url: &str, conflict_winner| SyncTask {
         url: url.into(),
         conflict_winner,
@@ -53,7 +53,7 @@ fn task_update_cannot_change_registry() {
 }
 
 #[test]
-fn task_covers_all_or_listed_namespaces() {
+fn sync_covers_all_or_listed_namespaces() {
     let (dev, shop) = (NamespaceId::new("dev"), NamespaceId::new("shop"));
     let mut task = SyncTask::default();
     assert!(task.includes_namespace(&dev) && task.includes_namespace(&NamespaceId::default()));
@@ -114,7 +114,7 @@ fn instances_synced_by_other_clusters_are_ignored() {
 }
 
 #[test]
-fn marker_alone_does_not_identify_synced_instance() {
+fn metadata_marker_alone_does_not_identify_mirrored_instance() {
     let there = remote_service(InstanceOrigin::ByThisCluster, registered(true, &[]));
     let plan = compute_plan(
         &mut ServiceSyncState::default(),

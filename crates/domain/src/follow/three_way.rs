@@ -1,12 +1,12 @@
 //! Three-way comparison: detects which side has changed since both were last in sync.
 //!
-//! Timestamps are never compared, because the clocks of two registries differ and an imported config carries the time
-//! of its import. Instead, the MD5s of both sides are recorded whenever the sides are in sync.
+//! Timestamps are never compared, because the clocks of two registries differ and an imported config carries
+//! the time of its import. Instead, the MD5s of both registries are recorded whenever the sides are in sync.
 
 use crate::model::Md5;
 
 /// Reason reported for a config or instance that exists only locally; see [`SyncStep::LocalOnly`].
-pub const LOCAL_ONLY_REASON: &str = "exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy";
+pub const LOCAL_ONLY_REASON: &str = "this item exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy";
 
 /// One of the two registries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -18,8 +18,8 @@ pub enum Side {
     Local,
 }
 
-/// The sync base: the MD5s of both sides when they were last in sync. The two can differ, because a server may hash the
-/// content in another encoding.
+/// The last-synced state: the MD5s of both registries when they were last in sync. The two can differ,
+/// because a server may hash the content in another encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BaseMd5s {
     /// The MD5 listed by the remote registry.
@@ -31,26 +31,26 @@ pub struct BaseMd5s {
 /// The sync action for a config or a persistent instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncStep {
-    /// Do nothing: neither side has changed since the last sync.
+    /// Do nothing: neither registry has changed since the last sync.
     Nothing,
-    /// Record that both sides are in sync.
+    /// Record that both registries are in sync.
     MarkInSync(BaseMd5s),
-    /// Delete the sync record: the entry is gone on both sides.
+    /// Delete the sync state record: the entry is gone in both registries.
     DeleteRecord,
-    /// Copy the entry to the given side.
+    /// Copy the entry to the given registry.
     CopyTo(Side),
-    /// Remove the entry from the given side, subject to the removal limits.
+    /// Remove the entry from the given registry, subject to the mass-removal safeguards.
     RemoveFrom(Side),
     /// The entry exists only locally and was never copied from the remote registry. It is kept and reported to
     /// operators.
     LocalOnly,
-    /// Both sides have changed the entry. The content of the given side overwrites the other, which is kept in the
-    /// history of this cluster.
+    /// Both registries have changed the entry. The content of the given registry overwrites the other, which
+    /// is kept in the history of this cluster.
     ResolveConflict(Side),
 }
 
-/// Compares both sides. An MD5 of `None` means that the entry does not exist on that side. `decides` wins if both have
-/// changed.
+/// Compares both registries. An MD5 of `None` means that the entry does not exist on that side. `decides`
+/// wins if both have changed.
 pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<BaseMd5s>, decides: Side) -> SyncStep {
     let has_changed_there = remote != agreed.map(|agreed| agreed.remote);
     let has_changed_here = local != agreed.map(|agreed| agreed.local);
@@ -72,7 +72,8 @@ pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<BaseMd5s>
     }
 }
 
-/// Whether a step discards a change: both sides changed the content, or one changed an entry that the other removed.
+/// Whether a step discards a change: both registries changed the content, or one changed an entry that the
+/// other removed.
 pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> bool {
     match (step, agreed) {
         (SyncStep::ResolveConflict(_), _) => true,
@@ -82,8 +83,8 @@ pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agree
     }
 }
 
-/// Compares both sides when this cluster is a read-only mirror: the remote registry is never written to, and local
-/// changes are reverted. Entries that were never copied are not removed.
+/// Compares both registries when this cluster is a read-only mirror: the remote registry is never written to,
+/// and local changes are reverted. Entries that were never copied are not removed.
 pub fn compare_read_only(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> SyncStep {
     match compare(theirs, ours, agreed, Side::Remote) {
         SyncStep::CopyTo(Side::Remote) if theirs.is_some() => SyncStep::ResolveConflict(Side::Remote),
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_sides_are_recorded_once() {
+    fn equal_content_is_marked_in_sync_once() {
         let of = |theirs, ours, known| compare(theirs, ours, known, Side::Remote);
         let both = base_md5s(MD5_A, MD5_A).expect("both are there");
         assert_eq!(of(MD5_A, MD5_A, None), SyncStep::MarkInSync(both));
@@ -160,7 +161,7 @@ mod tests {
                 compare(MD5_A, MD5_B, base_md5s(MD5_C, MD5_C), decides),
                 SyncStep::ResolveConflict(decides)
             );
-            // A change wins over a removal on either side.
+            // A change wins over a removal in either registry.
             assert_eq!(
                 compare(None, MD5_B, base_md5s(MD5_C, MD5_C), decides),
                 SyncStep::CopyTo(Side::Remote)

@@ -1,10 +1,11 @@
 //! The actions of the audit log.
 
-/// Declares the enum, the list of its values and their names together.
+/// Declares the enum of audit actions, the list of its values and their names together.
 macro_rules! actions {
     ($($action:ident: $name:literal,)*) => {
-        /// The action recorded in an audit log row. [`StoredKind::audit_actions`](super::StoredKind::audit_actions) lists the
-        /// actions of each kind.
+        /// The action recorded in an audit log row.
+        /// [`StoredKind::audit_actions`](super::StoredKind::audit_actions) lists the actions of each object
+        /// kind.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Action {
             $(#[doc = concat!("`", $name, "`")] $action,)*

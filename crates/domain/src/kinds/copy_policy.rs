@@ -1,4 +1,5 @@
-//! Defines how commands that copy a namespace handle each kind: they either copy it or report it as skipped.
+//! Defines how commands that copy a namespace handle each object kind: they either copy it or report it as
+//! skipped.
 
 use super::StoredKind::{
     self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
@@ -59,16 +60,17 @@ impl CopyOperation {
     }
 }
 
-/// How a copy operation handles a kind.
+/// How a copy operation handles an object kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyPolicy {
-    /// The kind is copied. If one side cannot store or expose it, the report says so.
+    /// The object kind is copied. If the source cannot expose it or the target cannot store it, the command's
+    /// report says so.
     Copied,
     /// The kind is skipped. If the namespace has objects of this kind, the report lists them with this reason.
     Skipped(&'static str),
-    /// The kind is skipped because it is cluster-scoped. The report lists all such kinds once.
+    /// The object kind is skipped because it is cluster-scoped. The report lists all such kinds once.
     ClusterScoped,
-    /// The kind is internal server state. It is not user data, so it is neither copied nor reported.
+    /// The object kind is internal server state. It is not user data, so it is neither copied nor reported.
     Internal,
 }
 
@@ -89,36 +91,36 @@ pub enum ObjectReferences {
 }
 
 impl StoredKind {
-    /// Returns how `copier` handles this kind.
+    /// Returns how `copier` handles this object kind.
     pub fn copy_policy(self, copier: CopyOperation) -> CopyPolicy {
         use CopyOperation::{Clone, Export, Import, Promote};
         use CopyPolicy::{ClusterScoped, Copied, Internal, Skipped};
         match (self, copier) {
             (Config | McpServer | Agent, _) => Copied,
             (Namespace, Import | Export | CopyOperation::Follow) => Copied,
-            (Namespace, Promote | Clone) => Skipped("the target keeps its own name and description"),
+            (Namespace, Promote | Clone) => Skipped("the target namespace keeps its own name and description"),
             (Variant, Import | Export) => Copied,
             (Variant, Promote | Clone | CopyOperation::Follow) => {
-                Skipped("gray rules select clients of the source, not of the target")
+                Skipped("gray rules apply only to clients of the source namespace")
             }
             (History, Import | Export) => Copied,
-            (History, Promote | Clone | CopyOperation::Follow) => Skipped("the target keeps its own history"),
+            (History, Promote | Clone | CopyOperation::Follow) => Skipped("the target namespace keeps its own config history"),
             (Prompt | Skill, Import | Export | Promote | CopyOperation::Follow) => Copied,
             (Prompt | Skill, Clone) => Skipped(
                 "clone copies only the selected configs; use `rnacos config promote` to copy prompts and skills",
             ),
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
-            (Service, CopyOperation::Follow) => Skipped("each registry keeps its own service settings"),
-            (Service | Instance, Promote | Clone) => Skipped("each namespace has its own services"),
+            (Service, CopyOperation::Follow) => Skipped("service settings are not synced between registries"),
+            (Service | Instance, Promote | Clone) => Skipped("services are not copied between namespaces"),
             (Override, _) => Skipped(
-                "instance settings apply only to the source's instances; set them again in the target",
+                "instance overrides are not copied; set them again in the target namespace",
             ),
-            (Proposal, _) => Skipped("approvals are valid only in the source; create the proposals again"),
+            (Proposal, _) => Skipped("approvals cannot be copied; create the proposals again in the target namespace"),
             (ApprovalRule, _) => Skipped("set approval rules with `rnacos namespace approvals`"),
             (SyntaxRule, _) => Skipped("set syntax rules with `rnacos namespace syntax`"),
             (NamespaceSetting, _) => Skipped("edit namespace settings on the namespace page of the console"),
             (Quota, _) => {
-                Skipped("quotas are not enforced; set them again in the target if your tools read them")
+                Skipped("quotas are not enforced; set them again in the target namespace if your tools read them")
             }
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | CopyOperation::Follow)

@@ -1,8 +1,8 @@
 //! Documents: small JSON values that are read and replaced as a unit, such as webhooks, syntax rules, quotas, client
 //! limits and namespace settings.
 //!
-//! Documents are stored in the switches table, each kind under its own prefix. Every node keeps all of them in memory.
-//! An empty value means that the document does not exist.
+//! Documents are stored in the switches table, each object kind under its own prefix. Every node keeps all of
+//! them in memory. An empty value means that the document does not exist.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,12 +30,12 @@ pub const WEBHOOKS_MAX: u32 = 20;
 /// Maximum number of quotas.
 pub const QUOTAS_MAX: usize = 20_000;
 
-/// A type that is stored as a document.
+/// A type that is stored as a settings document.
 pub trait Document: Serialize + DeserializeOwned {
-    /// The key that identifies a document of this type.
+    /// The key that identifies a settings document of this type.
     type Key;
 
-    /// The name under which a document is stored. It begins with the prefix of its kind.
+    /// The name under which a settings document is stored. It begins with the prefix of its object kind.
     fn name(key: &Self::Key) -> String;
 }
 
@@ -68,11 +68,11 @@ impl Document for overload::Limit {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the stored value of {name} is invalid: set it again, or delete it")]
 pub struct InvalidDocument {
-    /// Name of the document.
+    /// Name of the settings document.
     pub name: String,
 }
 
-/// A snapshot of a document. A write passes it as its compare-and-swap precondition.
+/// A snapshot of a settings document. A write passes it as its compare-and-swap precondition.
 #[derive(Clone)]
 pub struct DocumentSnapshot {
     name: String,
@@ -80,12 +80,12 @@ pub struct DocumentSnapshot {
 }
 
 impl DocumentSnapshot {
-    /// Name of the document.
+    /// Name of the settings document.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether the document exists, even if it is invalid.
+    /// Whether the settings document exists, even if it is invalid.
     pub fn exists(&self) -> bool {
         self.text.is_some()
     }
@@ -107,7 +107,7 @@ impl DocumentSnapshot {
     }
 }
 
-/// All documents of the cluster.
+/// All settings documents of the cluster.
 #[derive(Clone, Default)]
 pub struct Documents(BTreeMap<Arc<str>, Arc<str>>);
 
@@ -118,20 +118,20 @@ impl std::fmt::Debug for Documents {
 }
 
 impl Documents {
-    /// The document of a type with this key.
+    /// The settings document of a type with this key.
     pub fn get<T: Document>(&self, key: &T::Key) -> DocumentSnapshot {
         let name = T::name(key);
         let text = self.0.get(name.as_str()).cloned();
         DocumentSnapshot { name, text }
     }
 
-    /// Names of the documents of a kind.
+    /// Names of the settings documents of an object kind.
     pub fn names(&self, kind: StoredKind) -> impl Iterator<Item = &str> {
         let names = self.0.keys().map(|name| &**name);
         names.filter(move |name| StoredKind::from_switch_name(name) == kind)
     }
 
-    /// Caches a row of the switches table if it is a document rather than a switch.
+    /// Caches a row of the switches table if it is a settings document rather than a switch.
     pub(crate) fn set(&mut self, name: &str, text: &str) {
         if text.is_empty() {
             self.0.remove(name);
@@ -141,7 +141,7 @@ impl Documents {
     }
 }
 
-/// The namespace that the document with this name belongs to.
+/// The namespace that the settings document with this name belongs to.
 pub(crate) fn namespace_from_document_name(name: &str) -> Option<&str> {
     match name.split_once(':')? {
         (SYNTAX_RULES_PREFIX | NAMESPACE_SETTINGS_PREFIX, namespace) => Some(namespace),

@@ -5,7 +5,8 @@ use super::{
     StoredKind, WriteAccess,
 };
 
-/// Renders a table of where each kind is stored, who may change it, and how backups and copy operations handle it.
+/// Renders a table of where each object kind is stored, who may change it, and how backups and copy
+/// operations handle it.
 pub fn kinds_markdown() -> String {
     let mut text =
         "| kind | tables | changed by | in backups | secret | copied by |\n|---|---|---|---|---|---|\n"
@@ -36,13 +37,13 @@ pub fn kinds_markdown() -> String {
     text
 }
 
-/// Renders a table of the restrictions on changes to each kind.
+/// Renders a table of the restrictions on changes to each object kind.
 pub fn limits_markdown() -> String {
     let mut text = "| kind | approval rules apply | removable on a full disk | limit | at the limit |\n|---|---|---|---|---|\n".to_owned();
     for &kind in StoredKind::ALL {
         let covered = match kind.approval_scope() {
             ApprovalScope::Yes => "yes",
-            ApprovalScope::IfNamed => "if a rule names the group",
+            ApprovalScope::IfNamed => "if an approval rule names the group explicitly",
             ApprovalScope::No => "no",
         };
         let removable = if kind.is_removable_on_full_disk() {

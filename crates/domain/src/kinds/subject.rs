@@ -8,14 +8,14 @@ use crate::model::NamespaceId;
 pub struct AuditSubject<'a> {
     /// The kind of the object. Gray versions, MCP servers and agents count as configs.
     pub kind: StoredKind,
-    /// The namespace in the row; `public` for the default one. For a permission, it may contain `*`.
+    /// The namespace in the audit row; `public` for the default one. For a permission, it may contain `*`.
     pub namespace: Option<&'a str>,
     /// The group and name, for a config, a service, or a proposal that changes configs.
     pub item: Option<(&'a str, &'a str)>,
 }
 
 impl<'a> AuditSubject<'a> {
-    /// Parses the subject from the action and target of a row.
+    /// Parses the subject from the action and target of an audit row.
     pub fn from_audit_row(action: Action, target: &'a str) -> AuditSubject<'a> {
         use StoredKind as K;
         let mut kinds = K::ALL.iter().copied();

@@ -1,5 +1,5 @@
-//! The IDs of all tables. Each table belongs to a kind; see `StoredKind::storage_location`. `state/rows.rs` describes
-//! their keys and rows.
+//! The IDs of all tables. Each table belongs to an object kind; see `StoredKind::storage_location`.
+//! `state/rows.rs` describes their keys and rows.
 
 use storage::Table;
 
@@ -7,9 +7,9 @@ use storage::Table;
 pub(crate) const MEMBERSHIP: Table = Table(1);
 /// The feature level.
 pub(crate) const FEATURE_LEVEL: Table = Table(2);
-/// The newest session of each node.
+/// The current command deduplication session of each node.
 pub(crate) const SESSIONS: Table = Table(3);
-/// Outcomes of the operations in node sessions.
+/// Results of recent commands, kept to answer retries.
 pub(crate) const OPERATION_OUTCOMES: Table = Table(4);
 /// Namespaces. Deleting a namespace keeps its configs and services.
 pub(crate) const NAMESPACES: Table = Table(5);
@@ -31,9 +31,9 @@ pub(crate) const CLUSTERS: Table = Table(12);
 pub(crate) const INSTANCES: Table = Table(13);
 /// Operator overrides for instances.
 pub(crate) const OVERRIDES: Table = Table(14);
-/// Switches, and [documents](super::document).
+/// Naming switches, and [JSON settings](super::document) such as webhooks and quotas.
 pub(crate) const SWITCHES: Table = Table(15);
-/// Users.
+/// User accounts, by name.
 pub(crate) const USERS: Table = Table(16);
 /// Roles of users.
 pub(crate) const ROLES: Table = Table(17);
@@ -49,11 +49,11 @@ pub(crate) const AUDIT: Table = Table(21);
 pub(crate) const LOCKS: Table = Table(22);
 /// API tokens.
 pub(crate) const TOKENS: Table = Table(23);
-/// The sync task.
+/// The registry sync task.
 pub(crate) const SYNC_TASK: Table = Table(32);
-/// The sync records of the task.
+/// The sync state of each config, instance and namespace that is synced with a remote registry.
 pub(crate) const SYNC_RECORDS: Table = Table(33);
-/// Copies of remote instances, in the same row format as persistent instances.
+/// Instances mirrored from a remote registry, in the same row format as persistent instances.
 pub(crate) const SYNCED_INSTANCES: Table = Table(34);
 /// Prompts and skills with their versions.
 pub(crate) const AI_RESOURCES: Table = Table(40);

@@ -1,4 +1,4 @@
-//! Checks that the properties in the catalog of kinds are consistent.
+//! Checks that the properties in the catalog of object kinds are consistent.
 
 use storage::Table;
 
@@ -52,7 +52,7 @@ fn every_table_has_kind_and_kinds_do_not_overlap() {
 }
 
 #[test]
-fn every_action_has_kind_with_webhook_topic() {
+fn every_audit_action_maps_to_webhook_topic() {
     for &action in Action::ALL {
         assert_eq!(Action::from_name(action.name()), Some(action));
         let kind = AuditSubject::from_audit_row(action, "").kind;

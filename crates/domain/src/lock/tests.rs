@@ -1,4 +1,4 @@
-//! Tests of the individual rules, and of random sequences of edits.
+//! Tests of distributed lock semantics, including random sequences of operations.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Operation IDs.
+//! IDs that let the state machine deduplicate retried commands.
 
 use raft::{Boot, Incarnation, NodeId};
 

@@ -61,7 +61,7 @@ impl<T> Page<T> {
         }
     }
 
-    /// Converts the items.
+    /// Maps each item of the page, keeping the pagination fields.
     pub fn map<U>(self, convert: impl FnMut(T) -> U) -> Page<U> {
         let items = self.items.into_iter().map(convert).collect();
         Page {

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_times_in_both_formats() {
+    fn known_times_format_as_date_time_and_iso_8601() {
         for (ms, plain, fraction) in [
             (0, "1970-01-01 00:00:00", "000"),
             (1_795_342_248_589, "2026-11-22 10:10:48", "589"),

@@ -418,7 +418,7 @@ fn check_characters(
 mod tests {
     use super::*;
 
-    /// The messages were recorded from Nacos 2.5.1.
+    /// The expected error messages were recorded from Nacos 2.5.1.
     #[test]
     fn messages_match_java_server() {
         let cases = [

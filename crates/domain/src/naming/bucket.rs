@@ -15,26 +15,26 @@ use super::registry::Registry;
 use super::replica::{BatchRejected, Delta};
 use super::service::{Entry, Service};
 
-/// Maximum number of records in a page. With the longest names and the largest allowed metadata, a page takes about 3
-/// MiB, so a bucket of any size can be transferred.
+/// Maximum number of instance records in a page. With the longest names and the largest allowed metadata, a
+/// page takes about 3 MiB, so a service bucket of any size can be transferred.
 pub const PAGE_RECORDS_MAX: usize = 256;
 /// Page size in use. Tests use a small one so that the simulation needs several pages.
 const PAGE_SIZE: usize = if cfg!(test) { 3 } else { PAGE_RECORDS_MAX };
 
-/// One page of the records of an origin in one bucket of services.
+/// One page of the instance records of an origin node in one bucket of services.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BucketPage {
-    /// The node that owns the records.
+    /// The node that owns the instance records.
     pub origin: Origin,
-    /// Number of the bucket, below [`BUCKET_COUNT`](super::BUCKET_COUNT).
+    /// Index of the service bucket, below [`BUCKET_COUNT`](super::BUCKET_COUNT).
     pub bucket: usize,
     /// Changes up to this revision are included, later ones are not.
     pub through: Revision,
     /// The page starts after this key; `None` for the first page.
     pub after: Option<RecordKey>,
-    /// True if the bucket has more records after the last one of this page.
+    /// True if the service bucket has more records after the last one of this page.
     pub more: bool,
-    /// The records, in the order of their keys.
+    /// The instance records, in the order of their keys.
     pub deltas: Vec<Delta>,
 }
 
@@ -52,7 +52,7 @@ impl BucketPage {
 }
 
 impl Registry {
-    /// Reads a page of the records of an origin (this node or another) in a bucket.
+    /// Reads a page of the instance records of an origin (this node or another) in a service bucket.
     pub fn bucket_page(&self, origin: Origin, bucket: usize, after: Option<&RecordKey>) -> BucketPage {
         let mut deltas = Vec::new();
         let mut more = false;
@@ -100,9 +100,9 @@ impl Registry {
             }
             self.write_replica(now_ms, origin, delta, |known, change| match known {
                 Some(known) => known <= change,
-                // Assume that a record that is missing locally was removed after the page was read, unless
-                // its change is newer than the latest known revision of the origin, or the page is at least
-                // that recent.
+                // Assume that an instance record that is missing locally was removed after the page was read,
+                // unless its change is newer than the latest known revision of the origin node, or the page
+                // is at least that recent.
                 None => bucket.through >= floor || change > floor,
             });
         }
@@ -110,7 +110,7 @@ impl Registry {
         Ok(())
     }
 
-    /// Keys of all records of an origin in a bucket.
+    /// Keys of all instance records of an origin node in a service bucket.
     pub(super) fn record_keys_in_bucket(&self, origin: Origin, bucket: usize) -> Vec<RecordKey> {
         let mut keys = Vec::new();
         self.visit_bucket_records(origin, bucket, None, |key, _| {
@@ -120,7 +120,8 @@ impl Registry {
         keys
     }
 
-    /// Visits the records of an origin in a bucket after a given key, in key order, until `visit` returns false.
+    /// Visits the instance records of an origin node in a service bucket after a given key, in key order,
+    /// until `visit` returns false.
     fn visit_bucket_records<'a>(
         &'a self,
         origin: Origin,

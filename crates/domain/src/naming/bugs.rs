@@ -1,16 +1,17 @@
 //! Injected bugs, enabled one at a time. A test checks that the simulation detects each of them; otherwise a passing
 //! simulation would prove little. Some can also be compiled into a server for black-box tests ([`crate::seeded`]).
 
-/// A deliberate bug.
+/// A bug that can be injected into the service registry for testing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
-    /// The stamp of a service is the current time, even if its last stamp was higher.
+    /// The timestamp of a service is the current time, even if its last timestamp was higher.
     StampsDoNotRise,
-    /// A heartbeat renews this node's record even if a record with a higher stamp hides it.
+    /// A heartbeat renews this node's instance record even if a record with a higher timestamp hides it.
     BeatStaysBelow,
-    /// A timer that marks an instance unhealthy allocates a new stamp, which only client operations may do.
+    /// A timer that marks an instance unhealthy allocates a new timestamp, which only client operations may
+    /// do.
     TimerDrawsStamp,
-    /// A deregistration removes this node's records but writes no tombstone.
+    /// A deregistration removes this node's instance records but writes no tombstone.
     NoTombstone,
     /// A tombstone is dropped after two seconds, even if some members have not received it.
     TombstoneForgotten,
@@ -20,7 +21,7 @@ pub(crate) enum Bug {
     GraceNeverEnds,
     /// The digest still includes removed records.
     RemovedStaysInDigest,
-    /// A restarted node does not fetch the records of its previous run.
+    /// A restarted node does not fetch the instance records of its previous run.
     OwnBootIgnored,
     /// A starting node serves reads before it has loaded the registry.
     NoLoad,
@@ -32,11 +33,11 @@ pub(crate) enum Bug {
     NoFreshDeadline,
     /// Removals are not sent to peers.
     RemovalsAreNotSent,
-    /// This node does not send the stamps of its service views to peers.
+    /// This node does not send the timestamps of its service views to peers.
     StampsAreKept,
     /// A node that starts while its peers wait for their clients to reconnect does not wait with them.
     NoCommonWait,
-    /// Records of a lost node are dropped after the grace period even if their clients are reconnecting.
+    /// Records of a failed node are dropped after the grace period even if their clients are reconnecting.
     NothingTakenOver,
 }
 

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::local_record_keys::RecordId;
 use super::record::{RecordKey, Revision};
 
-/// Maximum number of retained removals. Beyond that, the oldest are discarded, and a peer that has not received them is
-/// sent entire buckets instead.
+/// Maximum number of instance removals retained in the changelog. Beyond that, the oldest are discarded, and
+/// a peer that has not received them is sent entire buckets instead.
 const RETAINED_REMOVALS_MAX: usize = 100_000;
 
 /// Maximum number of acknowledged removals to discard in one step.
 const PRUNE_BATCH_SIZE: usize = 2_000;
 
-/// Number of buckets in a digest. About 2 KB are enough to compare a million records.
+/// Number of service buckets in a digest. About 2 KB are enough to compare a million records.
 pub const BUCKET_COUNT: usize = 256;
 
-/// Index of this node's records by their newest change. Each record appears once.
+/// Index of this node's instance records by their newest change. Each record appears once.
 ///
 /// A peer needs the newest change of each record after the revision that it has acknowledged. That never exceeds the
 /// number of records and removals, so no per-peer queue is needed.
@@ -23,18 +23,18 @@ pub const BUCKET_COUNT: usize = 256;
 pub(super) struct RecordChangelog {
     newest: Revision,
     by_revision: BTreeMap<Revision, RecordChange>,
-    /// Revisions that are removals.
+    /// Revisions at which an instance record was removed.
     removals: BTreeSet<Revision>,
     /// Removals up to this revision may have been discarded.
     pruned_through: Revision,
 }
 
-/// The newest change of a record.
+/// The newest change of an instance record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RecordChange {
-    /// The record was written; the registry has its content.
+    /// The instance record was written; the registry has its content.
     Written(RecordId),
-    /// The record was removed. Boxed because nearly all changes are writes.
+    /// The instance record was removed. Boxed because nearly all changes are writes.
     Removed(Box<RecordKey>),
 }
 
@@ -44,7 +44,7 @@ impl RecordChangelog {
         self.newest
     }
 
-    /// Adds the change that wrote a record and drops the previous one, `before`.
+    /// Adds the change that wrote an instance record and drops the previous one, `before`.
     pub(super) fn record_write(&mut self, record: RecordId, before: Option<Revision>) -> Revision {
         if let Some(before) = before {
             self.by_revision.remove(&before);
@@ -55,7 +55,7 @@ impl RecordChangelog {
         self.newest
     }
 
-    /// Adds the removal of a record and drops its previous change, `before`.
+    /// Adds the removal of an instance record and drops its previous change, `before`.
     pub(super) fn record_removal(&mut self, key: RecordKey, before: Revision) {
         self.by_revision.remove(&before);
         self.newest.0 += 1;
@@ -115,8 +115,8 @@ impl RecordChangelog {
     }
 }
 
-/// Checksums of the records of an origin, one for each bucket of services. They are combined with XOR: the
-/// order of records does not matter, and adding a record a second time removes it.
+/// Checksums of the instance records of an origin node, one for each bucket of services. They are combined
+/// with XOR: the order of records does not matter, and adding a record a second time removes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Digest(Box<[u64; BUCKET_COUNT]>);
 
@@ -127,19 +127,19 @@ impl Default for Digest {
 }
 
 impl Digest {
-    /// Adds a record, or removes it if it was added before.
+    /// Adds an instance record, or removes it if it was added before.
     pub fn toggle_record(&mut self, bucket: usize, digest: u64) {
         if let Some(sum) = self.0.get_mut(bucket) {
             *sum ^= digest;
         }
     }
 
-    /// Returns the checksum of each bucket.
+    /// Returns the checksum of each service bucket.
     pub fn bucket_checksums(&self) -> &[u64; BUCKET_COUNT] {
         &self.0
     }
 
-    /// Returns the buckets whose checksums differ from those of another digest.
+    /// Returns the service buckets whose checksums differ from those of another digest.
     pub fn mismatched_buckets(&self, sums: &[u64; BUCKET_COUNT]) -> Vec<usize> {
         let pairs = self.0.iter().zip(sums).enumerate();
         pairs
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn removals_are_bounded() {
+    fn changelog_retains_bounded_number_of_removals() {
         let mut changes = RecordChangelog::default();
         for _ in 0..RETAINED_REMOVALS_MAX + 5 {
             let revision = changes.record_write(RecordId(1), None);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Maximum number of headers in a health check, and maximum total size of its path and headers in bytes.
+/// Maximum number of headers in an HTTP health check.
 const HEADERS_MAX: usize = 16;
 const PATH_AND_HEADERS_BYTES_MAX: usize = 2_048;
 /// Headers that cannot be configured, because the health check sets them itself or they affect the request framing.

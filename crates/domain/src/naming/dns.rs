@@ -21,7 +21,7 @@ use self::index::{ExclusionReason, NameForm, Resolution};
 pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client};
 use super::registry::Registry;
 
-/// The prefix of a service name in an SRV query (RFC 2782), and the prefix of the intermediate name.
+/// Prefix of a service name in an SRV query (RFC 2782).
 const SRV_SERVICE_PREFIX: &str = "_http._tcp.";
 const SRV_PROTOCOL_PREFIX: &str = "_tcp.";
 

@@ -6,13 +6,15 @@ use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
 
-/// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its record by a long time.
+/// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its instance record
+/// by a long time.
 pub(super) const TIMER_MAX_MS: u64 = 60_000;
 /// How long an implicitly created service may have no instances before it is removed, in milliseconds.
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
 const TOMBSTONE_RECHECK_MS: u64 = 5_000;
-/// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its record changes.
+/// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its instance record
+/// changes.
 const DEADLINES_PER_TICK: usize = 1_000;
 /// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
 pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
@@ -32,7 +34,7 @@ impl Record {
     }
 }
 
-/// What happens to a record whose timer has fired.
+/// What happens to an instance record whose timer has fired.
 enum ExpiryAction {
     Reschedule(u64),
     Unhealthy,
@@ -80,11 +82,12 @@ impl Registry {
     /// have time to reach the responsible node. Instances hidden by a tombstone are excluded: no client sends
     /// heartbeats for them, and they must expire before the tombstone does.
     pub fn renew_deadlines(&mut self, now_ms: u64) {
-        // Record only the time, since there may be a million instances. Each timer reads it when it fires.
+        // Store the renewal time once instead of updating up to a million instances. Each timer reads it when
+        // it fires.
         self.renewed_ms = now_ms;
     }
 
-    /// Returns the start time for the deadlines of a record: its last activity, or the last
+    /// Returns the start time for the deadlines of an instance record: its last activity, or the last
     /// [`Registry::renew_deadlines`].
     fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
@@ -150,7 +153,7 @@ impl Registry {
         }
     }
 
-    /// Returns the expiry action for a record whose deadlines start at `from_ms`.
+    /// Returns the expiry action for an instance record whose deadlines start at `from_ms`.
     fn expiry_action(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
         let due_ms = from_ms + record.check_delay_ms();
         if due_ms > now_ms {

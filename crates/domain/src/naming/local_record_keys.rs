@@ -1,5 +1,5 @@
-//! The keys of this node's records, indexed by ID. Timers, the changelog and connections refer to records by ID, so
-//! each key is stored only once.
+//! The keys of this node's instance records, indexed by ID. Timers, the changelog and connections refer to
+//! records by ID, so each key is stored only once.
 //!
 //! The keys are stored in blocks. A single vector would be copied under the registry lock whenever it doubles.
 
@@ -10,13 +10,13 @@ use super::record::RecordKey;
 /// Number of keys in a full block.
 const KEYS_PER_BLOCK: usize = 4_096;
 
-/// Identifies a record of this node in four bytes. The ID is valid while the record exists and may be reused
-/// afterwards.
+/// Identifies an instance record of this node in four bytes. The ID is valid while the record exists and may
+/// be reused afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct RecordId(pub(super) u32);
 
 impl RecordId {
-    /// Used in replicas of other nodes' records, which have no local ID.
+    /// Used in replicas of other nodes' instance records, which have no local ID.
     pub(super) const NONE: RecordId = RecordId(u32::MAX);
 
     fn block(self) -> usize {
@@ -86,7 +86,7 @@ impl OwnRecordKeys {
         Some(key)
     }
 
-    /// The key of a record; `None` if the record no longer exists.
+    /// The key of an instance record; `None` if the record no longer exists.
     pub(super) fn get(&self, id: RecordId) -> Option<&RecordKey> {
         self.blocks.get(id.block())?.slots.get(id.slot())?.as_ref()
     }
@@ -97,7 +97,6 @@ impl OwnRecordKeys {
         self.blocks.iter().map(|block| block.slots.capacity()).sum()
     }
 
-    /// Number of records.
     pub(super) fn len(&self) -> usize {
         self.len
     }

@@ -1,4 +1,4 @@
-//! The records that this node owns and writes.
+//! The instance records that this node owns and writes.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::stamp::Stamp;
 use super::timer_wheel::TimerWheel;
 
 impl Registry {
-    /// Number of records of this node, including tombstones.
+    /// Number of instance records of this node, including tombstones.
     pub fn own_record_count(&self) -> usize {
         self.own.len()
     }
@@ -61,7 +61,7 @@ impl Registry {
         endpoints
     }
 
-    /// Writes a record of this node with the given stamp.
+    /// Writes an instance record of this node with the given timestamp.
     pub(super) fn write_own_record(
         &mut self,
         now_ms: u64,
@@ -89,7 +89,7 @@ impl Registry {
         let revision = self
             .changes
             .record_write(id, before.map(|record| record.revision));
-        // If the stamp is unchanged, a timer caused this write, so it does not count as client activity.
+        // If the timestamp is unchanged, a timer caused this write, so it does not count as client activity.
         let last_activity_ms = match before {
             Some(record) if record.stamp == stamp => record.last_activity_ms,
             _ => now_ms,
@@ -130,7 +130,7 @@ impl Registry {
         self.supersede_retained_record(now_ms, key, endpoint);
     }
 
-    /// Removes a record of this node.
+    /// Removes an instance record of this node.
     pub(super) fn remove_own_record(
         &mut self,
         now_ms: u64,
@@ -164,7 +164,7 @@ impl Registry {
     }
 }
 
-/// Sets a timer for the record's next deadline, unless an earlier one is set already.
+/// Sets a timer for the instance record's next deadline, unless an earlier one is set already.
 fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
     let at_ms = (record.last_activity_ms + record.check_delay_ms()).min(now_ms + TIMER_MAX_MS);
     if at_ms < record.timer_ms {

@@ -8,7 +8,7 @@ use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::Entry;
 
-/// Memory of a record, a persistent instance or a synced instance, without metadata, in bytes.
+/// Memory of a record, a persistent instance or a mirrored instance, without metadata, in bytes.
 const RECORD_BYTES: usize = 480;
 /// Memory of a service without its instances, in bytes.
 const SERVICE_BYTES: usize = 1_200;
@@ -40,7 +40,7 @@ impl Registry {
 }
 
 impl Entry {
-    /// Approximate memory usage of this entry, in bytes.
+    /// Approximate memory usage of this instance entry, in bytes.
     pub(super) fn memory_bytes(&self) -> usize {
         let records = self.records.iter().map(|record| match &record.body {
             RecordBody::Live { instance, .. } => instance_memory_bytes(instance),

@@ -19,8 +19,9 @@ pub enum Publisher {
 }
 
 impl Registry {
-    /// Returns the visible instances of a service, each with all its publishers and the stamps of their last
-    /// registrations. An instance has several publishers while its client moves from one connection to another.
+    /// Returns the visible instances of a service, each with all its publishers and the timestamps of their
+    /// last registrations. An instance has several publishers while its client moves from one connection to
+    /// another.
     pub fn publishers(&self, service: &ServiceKey) -> impl Iterator<Item = (&Endpoint, Publisher, Stamp)> {
         let found = self.services.get(service);
         let content = found.map(|service| service.content_stamp).unwrap_or_default();

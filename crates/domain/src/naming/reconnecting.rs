@@ -1,17 +1,19 @@
 //! Keeps the instances of clients that reconnect after their node was lost.
 //!
-//! The records of a lost node are kept for a grace period and then dropped. Some SDKs take longer to re-register: some
-//! check for state to restore only every 30 s, and others first restore all subscriptions one by one. Their instances
-//! must stay visible during that time, so the node to which such a client reconnects adopts its records.
+//! The records of a failed node are kept for a grace period and then dropped. Some SDKs take longer to
+//! re-register: some check for state to restore only every 30 s, and others first restore all subscriptions
+//! one by one. Their instances must stay visible during that time, so the node to which such a client
+//! reconnects adopts its records.
 //!
 //! 1. *Matching.* A record identifies its client by a connection ID, `<ms>_<address>_<port>`. Only the address survives
 //!    a reconnect, so the records of all clients at an address are kept while any of them is reconnecting.
 //! 2. *Reconnect window.* A client counts as reconnecting for [`RECONNECT_WINDOW_MS`] after it connects. Each subscription or
 //!    registration shows that it is still restoring its state, and extends the window to at least [`RESTORE_GAP_MAX_MS`] from
 //!    then.
-//! 3. *Adoption.* Shortly before the grace period ends, the node copies the lost node's records of reconnecting clients
-//!    into its own records, which are replicated as usual. Adopted records keep their stamps, so readers see no change,
-//!    and any later report from the client has a higher stamp and overrides them.
+//! 3. *Adoption.* Shortly before the grace period ends, the node copies the failed node's records of
+//!    reconnecting clients into its own records, which are replicated as usual. Adopted records keep their
+//!    timestamps, so readers see no change, and any later report from the client has a higher timestamp and
+//!    overrides them.
 //! 4. *Release.* An adopted record is dropped after any node reports a newer record of the instance, usually because
 //!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
 //!    reconnecting, and at the latest after [`ADOPTION_MAX_MS`].
@@ -50,27 +52,28 @@ const SUPERSEDED_GRACE_MS: u64 = 2_000;
 const SWEEP_INTERVAL_MS: u64 = 1_000;
 /// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
 const SCAN_BATCH_SIZE: usize = 20_000;
-/// Maximum number of records that are adopted or dropped in one call. Each takes about 3 µs.
+/// Maximum number of instance records that are adopted or dropped in one call. Each takes about 3 µs.
 const ADOPTION_BATCH_SIZE: usize = 1_000;
-/// When the registry is at its memory limit, a node that owns this many records adopts no more, to leave space for its
-/// own clients.
+/// When the registry is at its memory limit, a node that owns this many instance records adopts no more, to
+/// leave space for its own clients.
 const OWN_RECORDS_MAX: usize = 500_000;
-/// Time that a recovered node needs to resend its records after it was considered lost, in milliseconds.
+/// Time that a recovered node needs to resend its instance records after it was considered lost, in
+/// milliseconds.
 const RECOVERY_RESYNC_MS: u64 = 10_000;
 
-/// Reconnecting clients and the records that are kept for them.
+/// Reconnecting clients and the instance records that are kept for them.
 #[derive(Debug, Default)]
 pub(super) struct ReconnectTracker {
     /// Addresses from which clients have connected recently.
     addresses: HashMap<Box<str>, ReconnectWindow>,
-    /// Total number of connections so far. If it has changed since the records of a lost node were scanned, they must
-    /// be scanned again.
+    /// Total number of connections so far. If it has changed since the instance records of a failed node were
+    /// scanned, they must be scanned again.
     connect_count: u64,
-    /// Connections of lost nodes whose records this node has adopted.
+    /// Connections of failed nodes whose instances this node keeps until their clients re-register.
     adopted: HashMap<Arc<str>, AdoptedConnection>,
-    /// Closed connections of this node whose records are retained.
+    /// Closed connections of this node whose instance records are retained.
     retained: HashSet<Arc<str>>,
-    /// Progress of the scan through the records of each lost node.
+    /// Progress of the scan through the instance records of each failed node.
     scans: HashMap<Origin, AdoptionScan>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
     /// dropped.
@@ -87,16 +90,16 @@ struct ReconnectWindow {
     until_ms: u64,
 }
 
-/// The adopted records of one connection of a lost node.
+/// The instances of a connection to a failed node, kept by this node until the client re-registers.
 #[derive(Debug)]
 struct AdoptedConnection {
-    /// The unreachable node that owned the records.
+    /// The unreachable node that owned the instance records.
     lost: Origin,
-    /// Monotonic deadline for dropping the records, in milliseconds.
+    /// Monotonic deadline for dropping the instance records, in milliseconds.
     until_ms: u64,
 }
 
-/// Progress of a scan through the records of an unreachable node.
+/// Progress of a scan through the instance records of an unreachable node.
 #[derive(Debug)]
 struct AdoptionScan {
     bucket: usize,
@@ -104,7 +107,6 @@ struct AdoptionScan {
     connect_count: u64,
 }
 
-/// Extracts the address from a connection ID.
 fn address_from_connection_id(connection: &str) -> Option<&str> {
     let (_, rest) = connection.split_once('_')?;
     Some(rest.rsplit_once('_')?.0)
@@ -175,9 +177,9 @@ impl Registry {
         )
     }
 
-    /// Adopts the records of a lost node that belong to clients reconnecting to this node. `heard_ms` is the time of
-    /// the last contact with the lost node, or 0 for never. The work is incremental, so call this repeatedly until the
-    /// records of the lost node are dropped.
+    /// Adopts the instance records of a failed node that belong to clients reconnecting to this node.
+    /// `heard_ms` is the time of the last contact with the failed node, or 0 for never. The work is
+    /// incremental, so call this repeatedly until the records of the failed node are dropped.
     pub fn adopt_records(&mut self, now_ms: u64, lost: Origin, heard_ms: u64) {
         if is_bug_enabled(Bug::NothingTakenOver) {
             return;
@@ -231,7 +233,7 @@ impl Registry {
         }
     }
 
-    /// Records that an unreachable node has recovered and will resend the records of its clients.
+    /// Records that an unreachable node has recovered and will resend the instance records of its clients.
     pub fn on_node_recovered(&mut self, now_ms: u64, origin: Origin) {
         let kept = self.reconnecting.adopted.values_mut();
         for kept in kept.filter(|kept| kept.lost == origin) {
@@ -239,7 +241,8 @@ impl Registry {
         }
     }
 
-    /// Returns the record of a lost node if it is the winning record of this instance and its client is reconnecting.
+    /// Returns the record of a failed node if it is the winning record of this instance and its client is
+    /// reconnecting.
     fn adoptable_record<'a>(
         &self,
         now_ms: u64,
@@ -291,7 +294,7 @@ impl Registry {
         }
     }
 
-    /// Whether this node keeps the record for a reconnecting client.
+    /// Whether this node keeps the instance record for a reconnecting client.
     pub(super) fn is_retained(&self, record: &Record) -> bool {
         let Owner::Connection(id) = &record.owner else {
             return false;

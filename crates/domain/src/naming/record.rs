@@ -8,7 +8,7 @@ use super::instance::Instance;
 use super::local_record_keys::RecordId;
 use super::stamp::Stamp;
 
-/// Initial capacity of the buffer for the digest of a record. Nearly all records fit.
+/// Initial capacity of the buffer for the digest of an instance record. Nearly all records fit.
 const DIGEST_BUFFER_BYTES: usize = 320;
 
 /// One run of a node, from one start of its registry to the next. Only that run changes records with this origin, so
@@ -22,31 +22,32 @@ pub struct Origin {
     pub boot: u64,
 }
 
-/// Sequence number of a change. It starts at 1 and is unique per origin.
+/// Sequence number of a change. It starts at 1 and is unique per origin node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
-/// The source that keeps a record alive.
+/// The source that keeps an instance record alive.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Owner {
     /// Heartbeats over HTTP. Tombstones also have this owner.
     Heartbeats,
-    /// A gRPC connection to the origin, identified by its ID. The record is removed when the connection closes.
+    /// A gRPC connection to the origin node, identified by its ID. The instance record is removed when the
+    /// connection closes.
     Connection(Arc<str>),
 }
 
-/// Identifies an instance record within the node run that wrote it.
+/// Identifies an instance record among those that one node wrote since its start.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordKey {
     /// The service of the instance.
     pub service: ServiceKey,
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
-    /// The source that keeps the record alive.
+    /// The source that keeps the instance record alive.
     pub owner: Owner,
 }
 
-/// Content of a record.
+/// Content of an instance record.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RecordBody {
     /// The instance is registered.
@@ -56,7 +57,7 @@ pub enum RecordBody {
         /// True while heartbeats arrive on time, or the value that the client set.
         healthy: bool,
     },
-    /// The instance was deregistered. Hides all of its records that have a lower stamp.
+    /// The instance was deregistered. Hides all of its records that have a lower timestamp.
     Tombstone {
         /// Minimum retention of the tombstone, in milliseconds. It must exceed the lifetime of a hidden record on a
         /// node that has not received the tombstone.
@@ -67,29 +68,29 @@ pub enum RecordBody {
 /// The state of one instance as reported by one node.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// The node that wrote the record.
+    /// The node that wrote the instance record.
     pub origin: Origin,
-    /// ID of the record on the node that wrote it; [`RecordId::NONE`] in a replica.
+    /// ID of the instance record on the node that wrote it; [`RecordId::NONE`] in a replica.
     pub(super) id: RecordId,
-    /// The source that keeps the record alive.
+    /// The source that keeps the instance record alive.
     pub owner: Owner,
-    /// Among the records of one instance, the one with the highest stamp wins. Only client operations allocate a new
-    /// stamp, never timers. Otherwise, marking an instance unhealthy on this node could override a newer heartbeat on
-    /// another node.
+    /// Among the records of one instance, the one with the highest timestamp wins. Only client operations
+    /// allocate a new timestamp, never timers. Otherwise, marking an instance unhealthy on this node could
+    /// override a newer heartbeat on another node.
     pub stamp: Stamp,
-    /// Revision of the last change to the record, regardless of its cause.
+    /// Revision of the last change to the instance record, regardless of its cause.
     pub revision: Revision,
     /// The registration or tombstone.
     pub body: RecordBody,
     /// Monotonic time at which this node saw the last client activity or received the tombstone, in milliseconds.
     pub last_activity_ms: u64,
-    /// For a record owned by this node, the monotonic time at which its current timer fires, in milliseconds. Timers
-    /// that fire at other times are stale.
+    /// For an instance record owned by this node, the monotonic time at which its current timer fires, in
+    /// milliseconds. Timers that fire at other times are stale.
     pub timer_ms: u64,
 }
 
 impl Record {
-    /// True unless the record is a tombstone.
+    /// True unless the instance record is a tombstone.
     pub fn is_live(&self) -> bool {
         matches!(self.body, RecordBody::Live { .. })
     }
@@ -99,7 +100,7 @@ impl Record {
         (self.stamp, self.origin, &self.owner)
     }
 
-    /// Hashes all replicated fields of the record.
+    /// Hashes all replicated fields of the instance record.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
         // Buffer the bytes first, because incremental hashing costs five times as much.
         let mut bytes = Vec::with_capacity(DIGEST_BUFFER_BYTES);

@@ -1,4 +1,4 @@
-//! The service registry of this node: its own records and replicas of the records of other nodes.
+//! The service registry of this node: its own instance records and replicas of the records of other nodes.
 
 mod reads;
 mod service_index;
@@ -94,7 +94,7 @@ pub struct InstanceKindMismatch {
 /// A timer for a heartbeat-based record, or for the tombstone that replaced it.
 #[derive(Debug)]
 pub(super) struct Timer {
-    /// The record to check. Its ID may have been reused since; checking the new record is harmless.
+    /// The instance record to check. Its ID may have been reused since; checking the new record is harmless.
     pub(super) record: RecordId,
     /// When the timer fires. It is valid only if [`Record::timer_ms`] has the same value.
     pub(super) at_ms: u64,
@@ -123,14 +123,14 @@ pub struct Registry {
     pub(super) index: service_index::ServiceIndex,
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
-    /// Keys of this node's records.
+    /// Keys of this node's instance records.
     pub(super) own: OwnRecordKeys,
     pub(super) changes: RecordChangelog,
     pub(super) digest: Digest,
     pub(super) replicas: BTreeMap<Origin, ReplicaState>,
     pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
-    /// Services whose stamps (logical timestamps) must be sent to peers; see [`Registry::take_changed_stamps`].
+    /// Services whose logical timestamps must be sent to peers; see [`Registry::take_changed_stamps`].
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
     pub(super) is_single_node: bool,
@@ -140,7 +140,7 @@ pub struct Registry {
     pub(super) tombstones: usize,
     /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_deadlines`].
     pub(super) renewed_ms: u64,
-    /// Clients of lost nodes that are reconnecting.
+    /// Clients of failed nodes that are reconnecting.
     pub(super) reconnecting: ReconnectTracker,
     /// Memory limit in bytes; see [`Registry::set_memory_limit`].
     pub(super) bytes_max: usize,
@@ -153,8 +153,8 @@ pub struct Registration {
     pub instance: Instance,
     /// Whether the client reports the instance as healthy.
     pub healthy: bool,
-    /// The highest stamp of the instance known to the forwarding node. The new record must rank above it, because that
-    /// node may know of a deregistration that has not reached this node.
+    /// The highest timestamp of the instance known to the forwarding node. The new record must rank above it,
+    /// because that node may know of a deregistration that has not reached this node.
     pub highest_known_stamp: Stamp,
 }
 

@@ -18,7 +18,7 @@ use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
 use super::stamp::Stamp;
 
-/// The replication state of another node's records.
+/// The replication state of another node's instance records.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaState {
     pub(super) floor: Revision,
@@ -27,40 +27,42 @@ pub(super) struct ReplicaState {
     newest: Revision,
     pub(super) digest: Digest,
     pub(super) records: usize,
-    /// Set while the records are being removed incrementally: the next bucket, and the previous floor (the revision up
-    /// to which all changes were known). The floor itself is 0 meanwhile, so that a missing record is not mistaken for
-    /// a removed one.
+    /// Set while the instance records are being removed incrementally: the next bucket, and the previous
+    /// floor (the revision up to which all changes were known). The floor itself is 0 meanwhile, so that a
+    /// missing record is not mistaken for a removed one.
     pub(super) dropping: Option<(usize, Revision)>,
 }
 
 /// Progress of [`Registry::drop_origin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropProgress {
-    /// All records are removed.
+    /// All instance records are removed.
     All,
     /// Records remain; call again soon.
     More,
-    /// Only tombstones that still hide a record remain; call again later.
+    /// Only tombstones that still hide an instance record remain; call again later.
     TombstonesRemain,
 }
 
-/// After removing this many records, a call stops at the end of the current bucket. Each record takes about 3 µs.
+/// After removing this many instance records, a call stops at the end of the current bucket. Each record
+/// takes about 3 µs.
 const DROP_BATCH_SIZE: usize = 1_000;
 
-/// One change of a record, as sent to peers.
+/// One change of an instance record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delta {
     /// Key of the changed record.
     pub key: RecordKey,
     /// Revision of the change.
     pub revision: Revision,
-    /// The new content; `None` if the record was removed.
+    /// The new content; `None` if the instance record was removed.
     pub written: Option<(Stamp, RecordBody)>,
-    /// The sender's stamp (logical timestamp) of the service. The receiver raises its own stamp to at least this value.
+    /// The sender's logical timestamp of the service. The receiver raises its own timestamp to at least this
+    /// value.
     pub service_stamp: Stamp,
 }
 
-/// The changes of one origin between two revisions. Superseded changes are omitted.
+/// The changes of one origin node between two revisions. Superseded changes are omitted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Batch {
     /// The node that made the changes.
@@ -69,7 +71,7 @@ pub struct Batch {
     pub from: Revision,
     /// Inclusive upper bound of the revisions.
     pub through: Revision,
-    /// The record changes, sorted by revision.
+    /// The instance record changes, sorted by revision.
     pub deltas: Vec<Delta>,
 }
 
@@ -77,7 +79,7 @@ pub struct Batch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchRejected {
     /// Earlier changes are missing; the sender must restart from the revision `floor`.
-    #[error("changes after revision {} are missing", .floor.0)]
+    #[error("replicated instance changes after revision {} are missing", .floor.0)]
     Gap {
         /// All changes up to this revision are known.
         floor: Revision,
@@ -88,7 +90,7 @@ pub enum BatchRejected {
 }
 
 impl Registry {
-    /// Returns the origin of this node.
+    /// Returns the ID and boot number of this node.
     pub fn local_origin(&self) -> Origin {
         self.local_origin
     }
@@ -98,7 +100,7 @@ impl Registry {
         self.changes.newest_revision()
     }
 
-    /// Digest of this node's records as of its newest revision.
+    /// Digest of this node's instance records as of its newest revision.
     pub fn own_digest(&self) -> &Digest {
         &self.digest
     }
@@ -154,7 +156,7 @@ impl Registry {
         }
     }
 
-    /// Returns the current content of a record owned by this node.
+    /// Returns the current content of an instance record owned by this node.
     fn own_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
@@ -176,7 +178,7 @@ impl Registry {
         copies.map(|copies| copies.floor).unwrap_or_default()
     }
 
-    /// Returns the newest known revision of an origin, even if earlier ones are missing. Never below
+    /// Returns the newest known revision of an origin node, even if earlier ones are missing. Never below
     /// [`Registry::contiguous_revision`].
     pub fn newest_origin_revision(&self, origin: Origin) -> Revision {
         let copies = self
@@ -187,14 +189,14 @@ impl Registry {
         newest.max(self.contiguous_revision(origin))
     }
 
-    /// Returns the other origins whose records this node replicates, each with the revision up to which all its changes
-    /// are known, and its record count.
+    /// Returns the other origins whose instance records this node replicates, each with the revision up to
+    /// which all its changes are known, and its record count.
     pub fn origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
         let copies = self.replicas.iter();
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
     }
 
-    /// Digest of the records of an origin as of [`Registry::contiguous_revision`].
+    /// Digest of the instance records of an origin node as of [`Registry::contiguous_revision`].
     pub fn origin_digest(&self, origin: Origin) -> Option<&Digest> {
         if origin == self.local_origin {
             return Some(&self.digest);
@@ -252,20 +254,20 @@ impl Registry {
         });
     }
 
-    /// Completes a full sync. Call this after every bucket of an origin was replaced with data that includes the
-    /// changes up to `through`.
+    /// Completes a full sync. Call this after every bucket of an origin node was replaced with data that
+    /// includes the changes up to `through`.
     pub fn finish_full_sync(&mut self, origin: Origin, through: Revision) {
         if self.check_remote_origin(origin).is_err() {
             return;
         }
-        // There is no entry yet if all buckets were empty.
+        // The peer has no replica state yet if it had no instance records.
         let copies = self.replicas.entry(origin).or_default();
         copies.dropping = None;
         copies.floor = copies.floor.max(through);
     }
 
-    /// Removes the records of another origin that has left permanently or has restarted. A tombstone is kept while it
-    /// hides a record. Large numbers of records take several calls.
+    /// Removes the instance records of another origin node that has left permanently or has restarted. A
+    /// tombstone is kept while it hides a record. Large numbers of records take several calls.
     pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> DropProgress {
         if origin == self.local_origin {
             return DropProgress::All;
@@ -298,8 +300,8 @@ impl Registry {
         }
     }
 
-    /// Removes another origin's records in a bucket, except tombstones that hide a record. Returns how many records
-    /// there were.
+    /// Removes another node's instance records from a bucket of services, except tombstones that hide a
+    /// record. Returns how many records there were.
     fn drop_bucket(&mut self, now_ms: u64, origin: Origin, bucket: usize) -> usize {
         let keys = self.record_keys_in_bucket(origin, bucket);
         let count = keys.len();
@@ -311,13 +313,14 @@ impl Registry {
         count
     }
 
-    /// Drains the services that have changed visibly since the last call, each once with its stamp. Empty on a single
-    /// node.
+    /// Drains the services that have changed visibly since the last call, each once with its timestamp. Empty
+    /// on a single node.
     ///
-    /// Each node allocates stamps from its own clock, which may be ahead of others. If a service changes twice in quick
-    /// succession, a peer may serve the first change with a higher stamp than the originating node assigns to the
-    /// second. A client that switches from the peer to the originating node would ignore the second change as stale. So
-    /// nodes exchange their stamps, and each raises its own to the highest.
+    /// Each node allocates timestamps from its own clock, which may be ahead of others. If a service changes
+    /// twice in quick succession, a peer may serve the first change with a higher timestamp than the
+    /// originating node assigns to the second. A client that switches from the peer to the originating node
+    /// would ignore the second change as stale. So nodes exchange their timestamps, and each raises its own
+    /// to the highest.
     pub fn take_changed_stamps(&mut self) -> Vec<(ServiceKey, Stamp)> {
         let services = std::mem::take(&mut self.restamped);
         let stamped = services.into_iter().filter_map(|key| {
@@ -328,7 +331,7 @@ impl Registry {
         stamped.collect()
     }
 
-    /// Raises the stamp of a service to at least the stamp that a peer has served.
+    /// Raises the timestamp of a service to at least the timestamp that a peer has served.
     pub fn raise_to_peer_stamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
         self.clocks.lists.observe(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service) {
@@ -360,8 +363,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Applies a change to the replica of another node's record if `is_news` returns true. `is_news` receives the
-    /// revision of the replica, if any, and the revision of the change.
+    /// Applies a change to the replica of another node's instance record if `is_news` returns true. `is_news`
+    /// receives the revision of the replica, if any, and the revision of the change.
     pub(super) fn write_replica(
         &mut self,
         now_ms: u64,
@@ -446,7 +449,7 @@ impl Registry {
     }
 }
 
-/// Converts a record to a delta, or to a removal if there is no record.
+/// Converts an instance record to a delta, or to a removal if there is no record.
 fn record_to_delta(
     key: RecordKey,
     revision: Revision,

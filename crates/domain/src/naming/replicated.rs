@@ -41,7 +41,7 @@ pub enum ReplicatedNamingValue {
         /// Settings of the instance; `None` if it is removed.
         value: Option<StoredInstance>,
     },
-    /// A copy of an ephemeral instance that is registered in another registry.
+    /// An ephemeral instance mirrored from a remote registry.
     Copy {
         /// Service of the instance.
         service: ServiceKey,
@@ -201,7 +201,8 @@ impl Registry {
         }
     }
 
-    /// Like [`Registry::replace_replicated`], for one bucket of [`ReplicatedNamingValue::group_by_bucket`].
+    /// Like [`Registry::replace_replicated`], for one service bucket of
+    /// [`ReplicatedNamingValue::group_by_bucket`].
     fn replace_replicated_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<ReplicatedNamingValue>) {
         let mut gone = self.replicated_keys(bucket);
         for row in rows {
@@ -235,7 +236,7 @@ impl Registry {
         service.is_none_or(|service| service.empty_since.is_some())
     }
 
-    /// Keys of all values in a bucket that came from the replicated state.
+    /// Keys of all values in a service bucket that came from the replicated state.
     fn replicated_keys(&self, bucket: usize) -> HashSet<ReplicatedKey> {
         let mut places = HashSet::new();
         for service in self.services.services_in_bucket(bucket) {

@@ -22,11 +22,11 @@ pub struct InstanceView {
     pub healthy: bool,
     /// True if a client keeps the instance alive, false if it is stored in the replicated state.
     pub ephemeral: bool,
-    /// True for a copy of an instance that is registered in another registry.
+    /// True for an instance mirrored from a remote registry.
     pub is_copy: bool,
 }
 
-/// An instance in the replicated state: a persistent one, or the copy of one that is registered in another registry.
+/// An instance in the replicated state: either persistent, or mirrored from a remote registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoredInstance {
     /// The registered settings.
@@ -38,11 +38,11 @@ pub struct StoredInstance {
 /// All records of one instance.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
-    /// Records of all origins. There is nearly always exactly one.
+    /// Records of all origin nodes. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
     pub(super) persistent: Option<StoredInstance>,
-    /// A copy of an ephemeral instance from a remote registry (`crate::follow`). It is visible as long as no client has
-    /// registered the instance locally.
+    /// An ephemeral instance mirrored from a remote registry (`crate::follow`). It is visible as long as no
+    /// client has registered the instance locally.
     pub(super) copy: Option<Box<StoredInstance>>,
     /// Monotonic time of the last health change, in milliseconds; see
     /// [`HealthDetails::since_ms`](super::health::HealthDetails::since_ms).
@@ -55,7 +55,7 @@ impl Entry {
         self.records.iter().max_by_key(|record| record.rank())
     }
 
-    /// The record of an origin with this owner.
+    /// The instance record of an origin node with this owner.
     pub(super) fn record(&self, origin: Origin, owner: &Owner) -> Option<&Record> {
         let mut records = self.records.iter();
         records.find(|record| record.origin == origin && record.owner == *owner)
@@ -66,7 +66,7 @@ impl Entry {
         records.find(|record| record.origin == origin && record.owner == *owner)
     }
 
-    /// Adds a record, or replaces the one with the same origin and owner.
+    /// Adds an instance record, or replaces the one with the same origin and owner.
     pub(super) fn upsert_record(&mut self, record: Record) {
         match self.record_mut(record.origin, &record.owner) {
             Some(old) => *old = record,
@@ -78,7 +78,7 @@ impl Entry {
         }
     }
 
-    /// The highest stamp of all records of the instance.
+    /// The highest timestamp of all records of the instance.
     pub(super) fn highest_stamp(&self) -> Stamp {
         let stamps = self.records.iter().map(|record| record.stamp);
         stamps.max().unwrap_or_default()
@@ -89,7 +89,7 @@ impl Entry {
     }
 }
 
-/// The visible effect of a change to an entry.
+/// The visible effect of a change to an instance entry.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct EditOutcome {
     /// True if readers see a difference.
@@ -107,7 +107,7 @@ pub(super) struct Service {
     pub(super) key: ServiceKey,
     /// Logical timestamp of the service, called `lastRefTime` in Nacos. It increases with every visible change.
     pub(super) stamp: Stamp,
-    /// The stamp of the last visible change. `stamp` may have been raised since then without a visible
+    /// The timestamp of the last visible change. `stamp` may have been raised since then without a visible
     /// change.
     pub(super) content_stamp: Stamp,
     /// True if the service is in the list for [`Registry::take_changed_stamps`](super::registry::Registry::take_changed_stamps).
@@ -158,8 +158,8 @@ impl Service {
                 stood = entry.persistent.is_some();
                 edit(entry);
                 stands = entry.persistent.is_some();
-                // The tombstone of a deregistration ranks above the record that it hides. An expired record is simply
-                // removed, which may expose an older tombstone.
+                // The tombstone of a deregistration ranks above the instance record that it hides. An expired
+                // record is simply removed, which may expose an older tombstone.
                 is_deregistered = stood || entry.winning_record().map(|record| record.stamp) > output;
                 let after = build_instance_view(overlay, endpoint, entry);
                 entry.record_health_change(now_ms, before.as_ref(), after.as_ref());

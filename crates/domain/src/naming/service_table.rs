@@ -49,7 +49,7 @@ impl ServiceTable {
 
     /// The service; created by `make` if it does not exist.
     pub(super) fn get_or_insert(&mut self, key: &ServiceKey, make: impl FnOnce() -> Service) -> &mut Service {
-        // Cannot panic: the index is a hash modulo the number of buckets.
+        // Cannot panic: the index is a hash modulo the number of service buckets.
         let bucket = &mut self.buckets[bucket_index(key)];
         match bucket.entry(key.clone()) {
             Entry::Occupied(found) => found.into_mut(),
@@ -60,7 +60,6 @@ impl ServiceTable {
         }
     }
 
-    /// Number of services.
     pub(super) fn len(&self) -> usize {
         self.names.len()
     }

@@ -2,33 +2,35 @@
 //!
 //! There are two clocks, because their requirements conflict.
 //!
-//! - *Lists*: the stamp of a service must never be lower than one that a subscriber has received before, even after a
-//!   restart. This clock therefore starts above everything that the previous run may have issued, which can be up to a
-//!   minute ahead of the wall clock. A burst of changes to one service advances it by another millisecond each.
+//! - *Lists*: the timestamp of a service must never be lower than one that a subscriber has received before,
+//!   even after a restart. This clock therefore starts above everything that the previous run may have
+//!   issued, which can be up to a minute ahead of the wall clock. A burst of changes to one service advances
+//!   it by another millisecond each.
 //! - *Operations* of clients are ordered by the time at which any node received them, and the latest one wins. This
 //!   clock must not jump ahead. Otherwise an operation on a node that has not seen the jump would sort before an
 //!   earlier operation elsewhere, and an instance deregistered on that node would stay registered. This clock therefore
 //!   follows the wall clock, even across restarts.
 
-/// A logical timestamp in milliseconds. Among the stamps of one service (`lastRefTime` in Nacos) or of one instance,
-/// the higher one is later, regardless of which nodes allocated them. Service stamps are never compared with instance
-/// stamps, because they come from different clocks.
+/// A logical timestamp in milliseconds. Among the timestamps of one service (`lastRefTime` in Nacos) or of
+/// one instance, the higher one is later, regardless of which nodes allocated them. Service timestamps are
+/// never compared with instance timestamps, because they come from different clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Stamp(pub u64);
 
-/// A logical clock that allocates stamps. It starts at the wall clock, or above the highest stamp that an earlier run
-/// of this node may have allocated, and advances with the monotonic clock. A higher stamp from a peer moves it forward;
-/// it never moves back. So even a node with a slow clock allocates stamps above those that a failed peer sent to
-/// subscribers, which ignore a list whose stamp is not higher than the last one.
+/// A logical clock that allocates timestamps. It starts at the wall clock, or above the highest timestamp
+/// that an earlier run of this node may have allocated, and advances with the monotonic clock. A higher
+/// timestamp from a peer moves it forward; it never moves back. So even a node with a slow clock allocates
+/// timestamps above those that a failed peer sent to subscribers, which ignore a list whose timestamp is not
+/// higher than the last one.
 #[derive(Clone, Debug)]
 pub struct StampClock {
-    /// The stamp at the monotonic time 0.
+    /// The timestamp at the monotonic time 0.
     base: u64,
 }
 
 impl StampClock {
-    /// Creates a clock that reads `floor` at the monotonic time `now_ms`. `floor` is the maximum of the wall clock
-    /// (Unix time in milliseconds) and the highest stamp of earlier runs.
+    /// Creates a clock that reads `floor` at the monotonic time `now_ms`. `floor` is the maximum of the wall
+    /// clock (Unix time in milliseconds) and the highest timestamp of earlier runs.
     pub fn new(floor: u64, now_ms: u64) -> StampClock {
         StampClock {
             base: floor.saturating_sub(now_ms),
@@ -40,14 +42,14 @@ impl StampClock {
         Stamp(self.base.saturating_add(now_ms))
     }
 
-    /// Allocates a stamp that is above `last` and not below the current time.
+    /// Allocates a timestamp that is above `last` and not below the current time.
     pub fn next_stamp(&mut self, now_ms: u64, last: Stamp) -> Stamp {
         let stamp = self.now(now_ms).max(Stamp(last.0.saturating_add(1)));
         self.observe(now_ms, stamp);
         stamp
     }
 
-    /// Advances the clock to an observed stamp, so that no lower stamp is allocated afterwards.
+    /// Advances the clock to an observed timestamp, so that no lower timestamp is allocated afterwards.
     pub fn observe(&mut self, now_ms: u64, heard: Stamp) {
         self.base = self.base.max(heard.0.saturating_sub(now_ms));
     }
@@ -56,13 +58,13 @@ impl StampClock {
 /// The two logical clocks of a registry: one for instance lists and one for client operations.
 #[derive(Clone, Debug)]
 pub struct Clocks {
-    /// Stamps of services, which readers and subscribers receive.
+    /// Timestamps of services, which readers and subscribers receive.
     pub lists: StampClock,
-    /// Stamps of records, which order the operations on an instance.
+    /// Timestamps of records, which order the operations on an instance.
     pub records: StampClock,
 }
 
-/// Starts the list clock and the operation clock at the same time.
+/// Starts both logical clocks (for instance lists and for client operations) at the same time.
 impl From<StampClock> for Clocks {
     fn from(clock: StampClock) -> Clocks {
         Clocks {
@@ -73,7 +75,7 @@ impl From<StampClock> for Clocks {
 }
 
 impl Clocks {
-    /// Returns the current time of the list clock and the operation clock.
+    /// Returns the current time of the logical clocks for instance lists and client operations.
     pub fn now(&self, now_ms: u64) -> LogicalTimes {
         LogicalTimes {
             lists: self.lists.now(now_ms),
@@ -81,15 +83,14 @@ impl Clocks {
         }
     }
 
-    /// Advances the list clock and the operation clock to a peer's times, so that no lower stamp is allocated
-    /// afterwards.
+    /// Advances both logical clocks to a peer's times, so that no lower timestamp is allocated afterwards.
     pub fn observe(&mut self, now_ms: u64, heard: LogicalTimes) {
         self.lists.observe(now_ms, heard.lists);
         self.records.observe(now_ms, heard.records);
     }
 }
 
-/// The readings of a registry's list clock and operation clock.
+/// The readings of a registry's logical clocks for instance lists and client operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogicalTimes {
     /// Time of the clock for instance lists; see [`Clocks::lists`].

@@ -1,4 +1,5 @@
-//! Copies of instances from a remote registry, and the view of a service that the sync worker needs (`crate::follow`).
+//! Instances mirrored from a remote registry, and the view of a service that the registry sync worker needs
+//! (`crate::follow`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use super::stamp::Stamp;
 pub struct LocalInstances {
     /// Ephemeral instances registered by clients.
     pub clients: BTreeMap<Endpoint, StoredInstance>,
-    /// Copies of remote instances.
+    /// Instances mirrored from the remote registry.
     pub copies: BTreeMap<Endpoint, StoredInstance>,
     /// Persistent instances.
     pub persistent: BTreeMap<Endpoint, StoredInstance>,

@@ -73,7 +73,7 @@ fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
     sent
 }
 
-/// Copies a bucket page by page.
+/// Copies a service bucket page by page.
 fn copy_bucket(now_ms: u64, from: &Registry, to: &mut Registry, bucket: usize) {
     let mut after = None;
     loop {
@@ -205,7 +205,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     assert_eq!(both(31_004, &mut |one| one.disconnect(31_004, &id)), lost);
 }
 
-/// Returns the stamp of the instance list that readers of a service get.
+/// Returns the timestamp of the instance list that readers of a service get.
 fn stamp(registry: &Registry, name: &str) -> Stamp {
     let version = registry.service_stamps(&service(name));
     version.expect("a service that is known").1
@@ -318,7 +318,8 @@ fn grpc_deregistration_hides_only_older_remote_connections() {
     a.deregister_grpc(4, &"first".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&a, "s"), [(1, true)]);
     assert_eq!(a.own_record_count(), 0);
-    // Same case, but the first node was killed before it could send a change, so its replicated record must be hidden.
+    // The client has moved to another node, but its first node was killed before it could send a change, so
+    // its replicated record must be hidden.
     b.deregister_grpc(5, &"second".into(), &service("s"), &endpoint_with_port(1));
     replicate_changes(6, &b, &mut c);
     assert_eq!(
@@ -436,7 +437,7 @@ fn nodes_converge_and_latest_operation_wins() {
     // The client now sends its heartbeats to the other node.
     b.heartbeat(2_000, &service("s"), &endpoint_with_port(1), None);
     replicate_changes(2_001, &b, &mut a);
-    // The record of the first node is hidden and expires there.
+    // The instance record of the first node is hidden and expires there.
     for now_ms in (0..40_000).step_by(100) {
         a.tick(now_ms);
         if now_ms % 5_000 == 0 {
@@ -530,7 +531,7 @@ fn live_connection_overrides_remote_tombstone() {
 }
 
 #[test]
-fn dropped_origin_leaves_no_state() {
+fn dropping_records_of_peer_leaves_no_state() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);

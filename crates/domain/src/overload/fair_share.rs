@@ -1,4 +1,4 @@
-//! Fair-share throttling for a node that is under pressure.
+//! Fair-share throttling for a node that is overloaded.
 //!
 //! All clients have the same maximum rate, the *quota*. It is below the rate of the busiest client while work is
 //! queuing on the node, and rises otherwise. So the busiest clients get the capacity that the others leave. The
@@ -18,7 +18,7 @@ use std::time::Duration;
 use super::rate_limiter::GcraLimiter;
 use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, request_cost};
 
-/// Minimum quota, in cost per second.
+/// Minimum per-client quota, in cost units per second. A read costs one unit.
 pub(super) const QUOTA_MIN: f64 = 500.0;
 /// Burst allowance of a quota: the requests allowed for this duration may pass without delay.
 const BURST: Duration = Duration::from_millis(250);
@@ -55,7 +55,7 @@ pub(super) struct FairShareThrottle {
     last_pressure: Option<Duration>,
     /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
     quota: Option<f64>,
-    /// Usage of each client. Empty while the node is not under pressure.
+    /// Usage of each client. Empty while throttling is inactive.
     usage: HashMap<Client, ClientUsage>,
     /// Length of the accounting period in seconds, decayed like the costs.
     seconds: f64,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::{Directory, token_name_of};
 use crate::model::Subnet;
 
-/// Maximum number of limits. They are numbered from 1 to this value.
+/// Maximum number of client limits. They are numbered from 1 to this value.
 pub const LIMITS_MAX: u32 = 200;
 /// Maximum length of the name of a user, in bytes.
 const USER_BYTES_MAX: usize = 256;
@@ -41,13 +41,13 @@ impl Limit {
     pub fn check(&self) -> Result<(), &'static str> {
         self.network()?;
         if self.address.is_empty() && self.user.is_empty() {
-            return Err("a limit requires an address or a user");
+            return Err("a client limit requires an address or a user");
         }
         if self.user.len() > USER_BYTES_MAX || self.user.chars().any(char::is_control) {
-            return Err("the limit has an invalid username");
+            return Err("the client limit has an invalid username");
         }
         if self.requests.or(self.writes).or(self.connections).is_none() {
-            return Err("a limit requires a maximum number of requests, writes or connections");
+            return Err("a client limit requires a maximum number of requests, writes or connections");
         }
         if self.connections.is_some() && !self.user.is_empty() {
             return Err("connections cannot be limited by user: limit them by address only");
@@ -55,7 +55,8 @@ impl Limit {
         Ok(())
     }
 
-    /// A warning if the user of this limit does not exist or is an administrator. The limit then has no effect.
+    /// A warning if the user of this client limit does not exist or is an administrator. The limit then has
+    /// no effect.
     pub fn warning(&self, directory: &Directory) -> Option<&'static str> {
         let user = self.user.as_str();
         let is_token = directory
@@ -66,18 +67,18 @@ impl Limit {
             return None;
         }
         if directory.user(user).is_none() {
-            return Some("the limit has no effect yet: no user or API token has this name");
+            return Some("the client limit has no effect yet: no user or API token has this name");
         }
         let is_exempt = directory.is_administrator(user);
-        is_exempt.then_some("the limit has no effect: administrators are exempt from limits")
+        is_exempt.then_some("the client limit has no effect: administrators are exempt from limits")
     }
 
-    /// Whether this limit applies to the user or API token with this name.
+    /// Whether this client limit applies to the user or API token with this name.
     pub(super) fn matches_user(&self, user: &str) -> bool {
         self.user.is_empty() || self.user == user || self.user == token_name_of(user)
     }
 
-    /// Returns whether the limit has expired.
+    /// Returns whether the client limit has expired.
     pub fn has_expired(&self, wall_ms: i64) -> bool {
         self.until_ms.is_some_and(|until_ms| until_ms <= wall_ms)
     }
@@ -86,13 +87,13 @@ impl Limit {
         let address = Some(&self.address).filter(|address| !address.is_empty());
         let network = address.map(|address| address.parse()).transpose();
         network.map_err(
-            |_wrong| "the address of a limit must be an IP address or a CIDR range such as 10.0.7.0/24",
+            |_wrong| "the address of a client limit must be an IP address or a CIDR range such as 10.0.7.0/24",
         )
     }
 }
 
 impl fmt::Display for Limit {
-    /// Formats the limit as in the audit log, for example `address=10.0.7.0/24 requests=200 observe`.
+    /// Formats the client limit as in the audit log, for example `address=10.0.7.0/24 requests=200 observe`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let figure = |figure: Option<u32>| figure.map(|figure| figure.to_string()).unwrap_or_default();
         let parts = [

@@ -145,7 +145,7 @@ fn queue_drains_and_stays_short_during_flood() {
 
 /// Delayed requests cause no load, so they cannot keep throttling active.
 #[test]
-fn pressure_ends_once_node_keeps_up_with_flood() {
+fn throttling_ends_once_node_keeps_up_with_flood() {
     let mut gate = AdmissionController::default();
     simulate_clients(&mut gate, 0, 4, &[4_000, 20], |_| LoadLevel::Overloaded);
     let strain = |rate| {
@@ -161,7 +161,7 @@ fn pressure_ends_once_node_keeps_up_with_flood() {
 }
 
 #[test]
-fn process_pause_causes_no_pressure() {
+fn process_pause_does_not_start_throttling() {
     let mut gate = AdmissionController::default();
     gate.tick(ms(100), LoadLevel::Idle);
     gate.tick(ms(90_000), LoadLevel::Overloaded);

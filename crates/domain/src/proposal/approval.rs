@@ -7,8 +7,8 @@ use super::{Proposal, Rules};
 use crate::access::{ADMINISTRATOR_ROLE, Action, Directory, User};
 use crate::model::NamespaceId;
 
-/// Time after a login for which the roles of an external account stay valid for later checks, in milliseconds. Part of
-/// the log format.
+/// Time after a login for which the roles of an external account stay valid for later checks, in
+/// milliseconds. Part of the Raft log format.
 pub const EXTERNAL_ROLES_TTL_MS: i64 = 30 * 86_400_000;
 
 /// The required and received approvals of a proposal.
@@ -27,7 +27,7 @@ impl Approvals {
         Approvals { needed: given, given }
     }
 
-    /// Whether there are enough approvals.
+    /// Whether the proposal has the required number of approvals.
     pub fn meets_required_count(self) -> bool {
         self.given >= self.needed
     }

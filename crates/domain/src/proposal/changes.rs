@@ -23,20 +23,22 @@ pub struct ProposedChange {
     pub data_id: String,
     /// Name of the gray version; empty for the stable version.
     pub gray_name: String,
-    /// MD5 of the base content; empty if there was none.
+    /// MD5 of the config content that the proposed change is based on; empty if there was none.
     pub old_md5: String,
     /// MD5 of the proposed content; empty for a removal.
     pub new_md5: String,
-    /// MD5 of the base attributes; empty if they are not checked. Requires feature level 4.
+    /// MD5 of the config attributes that the proposed change is based on; empty if they are not checked.
+    /// Requires feature level 4.
     #[serde(skip_serializing_if = "is_default")]
     pub old_attributes: String,
     /// ID of the earlier scheduled proposal whose content has become the base of this change; 0 for none.
     #[serde(skip_serializing_if = "is_default")]
     pub after: u64,
-    /// For a prompt or a skill: the revision that the change is based on.
+    /// For a prompt or a skill: the revision that the proposed change is based on.
     #[serde(skip_serializing_if = "is_default")]
     pub resource_revision: Option<u64>,
-    /// Set if the change comes from the AI registry: the MCP server or agent whose permission applies to this config.
+    /// Set if the proposed change comes from the AI registry: the MCP server or agent whose permission
+    /// applies to this config.
     #[serde(skip_serializing_if = "is_default")]
     pub subject: Option<String>,
 }
@@ -71,7 +73,7 @@ impl PublishedVersion {
         Some(live(gray.md5, &gray.content, &gray.attributes, Some(&gray.rule)))
     }
 
-    /// MD5 of the attributes. Rows contain it, so its definition is part of the log format.
+    /// MD5 of the attributes. It is stored with proposals, so its definition is part of the Raft log format.
     pub fn attributes_md5(&self) -> String {
         let fields = self
             .values
@@ -82,7 +84,7 @@ impl PublishedVersion {
 }
 
 impl ProposedChange {
-    /// Describes the change of a config.
+    /// Describes the proposed change of a config.
     pub fn from_batch_step(step: &Step) -> ProposedChange {
         let key = step.key();
         ProposedChange {
@@ -102,7 +104,8 @@ impl ProposedChange {
         }
     }
 
-    /// Describes the change of a prompt or a skill. The new MD5 is derived from the MD5s of its versions.
+    /// Describes the proposed change of a prompt or a skill. The new MD5 is derived from the MD5s of its
+    /// versions.
     pub fn from_ai_resource_write(put: &AiResourceWrite) -> ProposedChange {
         let new_md5 = put.resource.as_ref().map(|resource| {
             let versions = resource.versions.iter().map(|version| version.md5.to_string());
@@ -123,7 +126,7 @@ impl ProposedChange {
         ConfigKey::new(&self.namespace(), &self.group_name, &self.data_id)
     }
 
-    /// Namespace of the change.
+    /// Namespace of the proposed change.
     pub fn namespace(&self) -> NamespaceId {
         NamespaceId::new(&self.namespace_id)
     }
@@ -147,7 +150,7 @@ impl ProposedChange {
         }
     }
 
-    /// Number of approvals that this change requires.
+    /// Number of approvals that this proposed change requires.
     pub(super) fn required_approvals(&self, rules: &Rules) -> u32 {
         match self.resource() {
             Some(key) => rules.required_approvals_for_resource(&key),
@@ -164,18 +167,18 @@ impl ProposedChange {
             && self.resource_revision.is_some() == other.resource_revision.is_some()
     }
 
-    /// Whether the config still has the attributes that the change is based on.
+    /// Whether the config still has the attributes that the proposed change is based on.
     pub fn base_attributes_match(&self, live: Option<&PublishedVersion>) -> bool {
         self.old_attributes.is_empty() || live.is_none_or(|live| live.attributes_md5() == self.old_attributes)
     }
 
-    /// Whether the config still has the content and the attributes that the change is based on.
+    /// Whether the config still has the content and the attributes that the proposed change is based on.
     pub fn base_version_matches(&self, live: Option<&PublishedVersion>) -> bool {
         live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.base_attributes_match(live)
     }
 
-    /// Whether this change builds on an earlier one: both have the same base version, or this one is based on the
-    /// other's content.
+    /// Whether this proposed change builds on an earlier one: both have the same base version, or this one is
+    /// based on the other's content.
     pub fn depends_on_change(&self, earlier: &ProposedChange) -> bool {
         let attributes = [&self.old_attributes, &earlier.old_attributes];
         let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());

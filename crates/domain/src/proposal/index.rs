@@ -1,7 +1,7 @@
 //! The in-memory index of all proposals, and their limits.
 //!
-//! The limits are part of the log format, as are those in `state.rs`. The per-author limits apply from feature
-//! level 4.
+//! The limits are part of the Raft log format, as are those in `state.rs`. The per-author limits apply from
+//! feature level 4.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ pub const RETAINED_BYTES_MAX: u64 = 256 << 20;
 /// Maximum size of the content that the finished proposals of one author retain, in bytes.
 pub const RETAINED_BYTES_PER_AUTHOR_MAX: u64 = 32 << 20;
 
-/// Name and account ID. The ID is 0 without an account, and for proposals from before feature level 4.
+/// Name and account ID of a proposal's author. The ID is 0 without an account, and for proposals from before
+/// feature level 4.
 type Author = (Arc<str>, u64);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ struct ProposalSummary {
 pub struct ProposalIndex(BTreeMap<u64, ProposalSummary>);
 
 impl ProposalIndex {
-    /// Records the current state of a proposal.
+    /// Adds a proposal to the index, or updates its entry.
     pub fn record_proposal(&mut self, proposal: &Proposal) {
         let account = proposal.accounts.get(&proposal.author).copied();
         let known = ProposalSummary {

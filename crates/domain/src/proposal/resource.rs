@@ -74,8 +74,8 @@ struct SkillFileView {
 }
 
 impl ResourceView {
-    /// Builds the view of a resource for comparison with `other`. It includes the contents of the latest version, and
-    /// of the versions that differ from `other` in content or labels.
+    /// Builds the view of a prompt or skill for comparison with `other`. It includes the contents of the
+    /// latest version, and of the versions that differ from `other` in content or labels.
     ///
     /// # Errors
     /// Any error from `content`, which reads a version.

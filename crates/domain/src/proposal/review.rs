@@ -20,7 +20,7 @@ pub struct ProposalView {
     pub needed: u32,
     /// Number of valid approvals. An approval by a user who may no longer publish the proposal does not count.
     pub given: u32,
-    /// Whether there are enough approvals.
+    /// Whether the proposal has the required number of approvals.
     pub is_approved: bool,
     /// Whether a config has changed since the proposal was created. It must then be revised before it can be published.
     pub is_outdated: bool,
@@ -72,7 +72,8 @@ pub struct ProposedContent {
     pub live: Option<String>,
     /// MD5 of the published content; empty if there is none.
     pub live_md5: String,
-    /// The base content, if it differs from the published content and is still in the history.
+    /// The content that the proposal is based on, if it differs from the published content and is still in
+    /// the history.
     pub base: Option<String>,
     /// The attributes that are published with the content.
     pub attributes: Option<ProposedAttributes>,

@@ -10,14 +10,14 @@ use crate::ai::resource::{Key, Kind};
 use crate::config::Pattern;
 use crate::model::{ConfigKey, NamespaceId};
 
-/// Maximum number of rules of a namespace.
+/// Maximum number of approval rules of a namespace.
 pub const RULES_MAX: usize = 100;
 
 /// Users with this role can change configs without approval, if the request gives a reason.
 pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
-/// Groups that applications write to automatically, followed by the groups that represent prompts and skills. A rule
-/// applies to one of them only if it names the group explicitly.
+/// Groups that applications write to automatically, followed by the groups that represent prompts and skills.
+/// An approval rule applies to one of them only if it names the group explicitly.
 const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
@@ -54,8 +54,8 @@ pub struct Rule {
     pub data_id: String,
     /// Number of approvals required from other users.
     pub approvals: u32,
-    /// Whether the rule also covers the prompts or skills if its group is `prompt` or `skill`. `state` sets
-    /// this from feature level 4, so an older rule covers only the configs of such a group.
+    /// Whether the approval rule also covers the prompts or skills if its group is `prompt` or `skill`.
+    /// `state` sets this from feature level 4, so an older rule covers only the configs of such a group.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
 }
@@ -69,7 +69,7 @@ pub struct RulesPreview {
     pub approvers: Vec<Vec<String>>,
     /// Up to 100 administrators. They approve changes that relax the rules.
     pub administrators: Vec<String>,
-    /// Groups that no rule covers, because a rule must name them explicitly.
+    /// Groups that no approval rule covers, because a rule must name them explicitly.
     pub left_open: Vec<&'static str>,
     /// Warnings about rules for which there are too few approvers.
     pub warnings: Vec<String>,
@@ -145,7 +145,7 @@ impl RulesPreview {
 }
 
 impl Rule {
-    /// The stored form of the rule, which depends on whether feature level 4 is active.
+    /// The stored form of the approval rule, which depends on whether feature level 4 is active.
     #[must_use]
     pub fn to_stored_form(&self, has_checks: bool) -> Rule {
         Rule {
@@ -167,7 +167,7 @@ impl Rule {
 pub struct Rules(BTreeMap<NamespaceId, Vec<Rule>>);
 
 impl Rules {
-    /// Replaces the rules of a namespace.
+    /// Replaces the approval rules of a namespace.
     pub fn set(&mut self, namespace: NamespaceId, rules: Vec<Rule>) {
         if rules.is_empty() {
             self.0.remove(&namespace);
@@ -181,7 +181,7 @@ impl Rules {
         self.0.values().flatten().any(|rule| rule.approvals > 0)
     }
 
-    /// The rules of a namespace.
+    /// The approval rules of a namespace.
     pub fn for_namespace(&self, namespace: &NamespaceId) -> &[Rule] {
         self.0.get(namespace).map_or(&[], Vec::as_slice)
     }

@@ -23,7 +23,7 @@ use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
 use crate::state::Feature;
 
-/// Maximum number of rows kept. Part of the log format, as are the limits in `state.rs`.
+/// Maximum number of audit rows kept. Part of the Raft log format, as are the limits in `state.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
 
 /// Prefix of the reason for an emergency change.
@@ -63,7 +63,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// The detail of a row that records a new webhook.
+    /// The detail of an audit row that records a new webhook.
     pub const WEBHOOK_ADDED_DETAIL: &str = "added";
 
     /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
@@ -76,7 +76,8 @@ impl Record {
         self.reason.strip_prefix(EMERGENCY_PREFIX)
     }
 
-    /// Parses the proposal number that follows the first config in a target. Also returns the text after the number.
+    /// Parses the proposal ID that follows the first config name in an audit target. Also returns the text
+    /// after the ID.
     pub fn parse_proposal_number(target: &str) -> Option<(u64, &str)> {
         let (_, behind) = target.rsplit_once(" proposal ")?;
         let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
@@ -91,7 +92,7 @@ pub(super) struct AuditRowRange {
     pub(super) next: u64,
 }
 
-/// The current range of rows, and the range last written to the tables.
+/// The current range of audit rows, and the range last written to the tables.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AuditLogState {
     head: AuditRowRange,
@@ -127,7 +128,7 @@ impl AuditLogState {
         self.head.oldest += 1;
     }
 
-    /// Writes the range of rows to the tables if it has changed since the last call.
+    /// Writes the range of audit rows to the tables if it has changed since the last call.
     pub(super) fn store(&mut self, batch: &mut TablesBatch) {
         if self.head != self.stored {
             batch.put(
@@ -147,8 +148,8 @@ pub(super) struct Md5Change {
     pub(super) new: Option<Md5>,
 }
 
-/// Whether a config change is audited. Since level 4, a no-op publish is not, because a client that repeats it would
-/// evict all other rows. `formal` and `grays` are the versions before the change.
+/// Whether a config change is audited. Since feature level 4, a no-op publish is not, because a client that
+/// repeats it would evict all other rows. `formal` and `grays` are the versions before the change.
 pub(super) fn is_config_change_audited(
     edit: &ConfigEdit,
     formal: Option<&Entry>,
@@ -167,7 +168,6 @@ pub(super) fn is_config_change_audited(
     }
 }
 
-/// Builds the row for a config change.
 pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, level: u32) -> Record {
     let has_all = Feature::AuditReasons.is_enabled_at_level(level);
     let md5s = if has_all { md5s } else { Md5Change::default() };
@@ -325,7 +325,7 @@ pub(super) fn webhook_name(value: &str) -> Option<String> {
     Some(hook.get("name")?.as_str()?.to_owned())
 }
 
-/// Formats the number and the thresholds of a stored limit.
+/// Formats the ID and the thresholds of a stored limit.
 pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
     let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
     Some(format!(
@@ -371,7 +371,7 @@ fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
 
 fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
     let (action, id) = match edit {
-        // The proposal number is assigned during apply.
+        // The proposal ID is assigned during apply.
         ProposalEdit::Open { .. } => return Some((Action::ProposalOpen, String::new())),
         ProposalEdit::SetRules(wanted) => return Some((Action::ApprovalsSet, wanted.namespace_id.clone())),
         ProposalEdit::Comment { .. } | ProposalEdit::DropTexts { .. } => return None,

@@ -61,7 +61,7 @@ pub enum BackupRow {
     Instance,
     /// A user, a role of a user, or a permission of a role.
     Access(DirectoryChange),
-    /// A row of any other kind.
+    /// A row of any other object kind.
     Other,
 }
 
@@ -136,7 +136,7 @@ fn row_for_backup(
     }
 }
 
-/// Returns the kind of a row. An unknown kind is an error, because the row may contain a secret.
+/// Returns the object kind of a row. An unknown kind is an error, because the row may contain a secret.
 fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     StoredKind::from_row(table, key).ok_or_else(|| RowError {
         table: "(unknown)",
@@ -152,7 +152,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
         (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
         (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
         (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
-        // The other tables of these kinds contain no secrets.
+        // The other tables of these object kinds contain no secrets.
         (
             SecretPart::Part(_),
             proposal::CREDENTIAL_INDEXES

@@ -41,7 +41,7 @@ use crate::state::Feature;
 /// Version of the envelope: the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
 
-// The limits below are part of the log format, see the note in `state.rs`.
+// The limits below are part of the Raft log format, see the note in `state.rs`.
 
 /// Maximum number of configs that one command removes.
 pub const REMOVE_BATCH_MAX: usize = 4_096;
@@ -49,7 +49,7 @@ pub const REMOVE_BATCH_MAX: usize = 4_096;
 /// Maximum number of instances, services or check results in one naming command. Each is read from the tables while
 /// applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
-/// Maximum number of lock leases, waits and offers that one command can expire.
+/// Maximum number of lock timeouts (of leases or waiting clients) in one command.
 pub const LOCK_EXPIRIES_MAX: usize = 1_024;
 /// Maximum number of imported history entries in one publish.
 pub const IMPORTED_HISTORY_MAX: usize = 1_000;
@@ -107,7 +107,7 @@ pub enum Command {
     Access(Box<DirectoryEdit>),
     /// Acquires, renews, releases or expires locks. Needs feature level 2.
     Lock(Box<crate::lock::LockEdit>),
-    /// Changes the sync task or its records. Requires feature level 3.
+    /// Changes the registry sync task or its per-object sync state. Requires feature level 3.
     Follow(Box<crate::follow::SyncEdit>),
     /// Removes audit rows by age. Needs feature level 2.
     TrimAudit {
@@ -143,7 +143,7 @@ pub enum AuthorType {
 /// The user who issued a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Author {
-    /// Time on the proposer's clock, as Unix time in milliseconds.
+    /// Time on the proposing node's clock, as Unix time in milliseconds.
     pub now_ms: i64,
     /// The authenticated user; empty for an unauthenticated request.
     pub user: String,

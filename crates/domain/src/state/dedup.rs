@@ -27,11 +27,11 @@ use super::outcome::Outcome;
 use crate::model::OperationId;
 use crate::seeded::{self, Bug};
 
-/// Maximum number of operations per session whose outcomes are retained. Part of the log format, as are the limits in
-/// `state.rs`.
+/// Maximum number of operations per deduplication session whose outcomes are retained. Part of the Raft log
+/// format, as are the limits in `state.rs`.
 pub const DEDUP_WINDOW: u64 = 65_536;
 
-/// Number of operations whose outcomes share a row. Part of the log format.
+/// Number of operations whose outcomes share a row. Part of the Raft log format.
 pub(super) const OUTCOME_BLOCK_SIZE: u64 = 64;
 
 /// The result of checking the operation ID of a command for duplicates.
@@ -59,19 +59,21 @@ pub(super) struct Sessions {
 pub(super) struct Session {
     pub(super) incarnation: Incarnation,
     pub(super) boot: Boot,
-    /// The node was removed, so no operation of this session is applied any more. The closed session is kept: otherwise
-    /// a late duplicate of its `OpenSession` command could open it again.
+    /// The node was removed, so no operation of this deduplication session is applied any more. The closed
+    /// session is kept: otherwise a late duplicate of its `OpenSession` command could open it again.
     pub(super) closed: bool,
-    /// Operations below this counter are never applied. At least 1, because counter 0 names the session itself.
+    /// Operations below this counter are never applied. At least 1, because counter 0 names the deduplication
+    /// session itself.
     pub(super) low_watermark: u64,
     /// Outcomes of the applied operations, from the watermark on.
     pub(super) outcomes: BTreeMap<u64, Outcome>,
 }
 
-/// Dirty rows. Their contents are read from the sessions when they are written.
+/// The deduplication rows that must be rewritten. Their contents are read from the sessions when they are
+/// written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct DirtyRows {
-    /// Nodes whose session row has changed.
+    /// Nodes whose deduplication session row has changed.
     pub(super) sessions: BTreeSet<NodeId>,
     /// Blocks of outcomes that have changed.
     pub(super) blocks: BTreeSet<(NodeId, u64)>,
@@ -83,7 +85,8 @@ impl Sessions {
         self.nodes.insert(node, session);
     }
 
-    /// Adds a stored outcome while loading. Its session must have been added before; returns false otherwise.
+    /// Adds a stored outcome while loading. Its deduplication session must have been added before; returns
+    /// false otherwise.
     pub(super) fn restore_outcome(&mut self, node: NodeId, counter: u64, outcome: Outcome) -> bool {
         let session = self.nodes.get_mut(&node);
         session.is_some_and(|session| session.outcomes.insert(counter, outcome).is_none())
@@ -138,7 +141,7 @@ impl Sessions {
         }
     }
 
-    /// Closes the sessions of all nodes that are no longer members.
+    /// Closes the deduplication sessions of all nodes that are no longer members.
     pub(super) fn close_non_member_sessions(&mut self, members: &Configuration) {
         let is_stranger = |node: &NodeId, session: &Session| {
             let member = members.members.get(node);
@@ -159,7 +162,7 @@ impl Sessions {
         }
     }
 
-    /// Checks whether an operation is a duplicate, and advances the session's low watermark.
+    /// Checks whether an operation is a duplicate, and advances the deduplication session's low watermark.
     pub(super) fn check_duplicate(&mut self, operation: OperationId, low_watermark: u64) -> DedupResult {
         let Some(session) = self.nodes.get_mut(&operation.node) else {
             return DedupResult::Unknown;
@@ -233,7 +236,6 @@ impl Sessions {
 }
 
 impl Session {
-    /// The outcomes of one block.
     pub(super) fn block_outcomes(&self, block: u64) -> impl Iterator<Item = (u64, Outcome)> {
         let first = block * OUTCOME_BLOCK_SIZE;
         self.outcomes

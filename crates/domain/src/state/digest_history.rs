@@ -10,7 +10,7 @@ use super::digest::Digest;
 /// Number of recent entries for which every digest is kept (128 KiB).
 const RECENT_DIGESTS_MAX: usize = 4_096;
 
-/// For older entries, one digest is kept per interval of this many entries.
+/// For older entries, one state digest is kept per interval of this many entries.
 pub const CHECKPOINT_INTERVAL: u64 = 64;
 
 /// Maximum number of older digests (32 KiB). Nodes may be up to 65,536 entries apart and still find a common
@@ -86,7 +86,7 @@ fn push_bounded(points: &mut VecDeque<DigestPoint>, point: DigestPoint, max: usi
     points.push_back(point);
 }
 
-/// Finds the digest for a log index in a list whose digests are `step` entries apart.
+/// Finds the state digest for a log index in a list whose digests are `step` entries apart.
 fn find_point(points: &VecDeque<DigestPoint>, index: Index, step: u64) -> Option<DigestPoint> {
     let behind = index.0.checked_sub(points.front()?.index.0)?;
     let place = usize::try_from(behind / step).ok()?;
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_all_recent_points_and_older_checkpoints() {
+    fn keeps_all_recent_digests_and_older_checkpoints() {
         let mut trail = DigestHistory::default();
         trail.restart(point(0));
         assert_eq!((trail.newest(), trail.point_at_index(Index(0))), (None, None));

@@ -29,7 +29,7 @@ macro_rules! features {
 features! {
     Core = 1, "Configs, namespaces and the service registry";
     AccessControl = 2, "Users, roles, permissions and API tokens";
-    AuditLog = 2, "The audit log, and authors of commands";
+    AuditLog = 2, "The audit log, which records the author of each change";
     Locks = 2, "Distributed locks";
     LabelGrayReleases = 2, "Gray releases by label";
     TimedMaintenance = 2, "Taking instances offline for a limited time";
@@ -41,25 +41,25 @@ features! {
     PromptsAndSkills = 3, "Prompts and skills";
     ExternalAccounts = 3, "SSO and LDAP accounts, and locked users";
     SecretRotation = 3, "Rotation of token secrets; logins that stay valid after a restore";
-    FullAttributes = 3, "Empty attributes, and all attributes in gray versions and the history";
+    FullAttributes = 3, "Config attributes can be empty, and are stored in full with gray versions and history entries";
     LabelTerms = 3, "Gray releases of type `tagv2`";
     ImportedHistory = 3, "The history of imported configs";
-    AuditReasons = 3, "Reasons, MD5s and the type of the author in the audit log";
+    AuditReasons = 3, "The audit log records change reasons, content MD5s and the author type";
     ReleaseIds = 4, "Release IDs, and `undo` by ID";
     ProposalChecks = 4, "Additional checks and limits for proposals; several scheduled changes to one config";
     AiProposals = 4, "Dry runs and proposals in the AI registry";
     AccountStatus = 4, "Checks whether the external account of an approver still exists";
-    AuditSubjects = 4, "Details of changed objects in the audit log; no row for a publish that changes nothing";
+    AuditSubjects = 4, "The audit log records details of changed objects, and omits publishes that change nothing";
     CompareAndSet = 4, "Concurrent changes to webhooks, syntax rules and quotas do not overwrite each other";
     NamespaceSettings = 4, "Namespace colours and environment-specific keys";
     WebhookLanguages = 4, "Webhooks in Chinese, and notifications about untrusted proxies";
     ClientLimits = 4, "Rate limits for clients";
-    SyncOptions = 4, "Sync with `--decrypt`, or with several or changed addresses";
+    SyncOptions = 4, "Registry sync supports `--decrypt`, multiple remote addresses and address changes";
     ImportedServiceSettings = 4, "Imported settings of a service are kept until its first instance registers";
     InstanceRelease = 4, "Bringing an instance online lets its application control `enabled` again";
     AccessRevisions = 5, "No write succeeds with a revoked permission, even on a stale node";
     OrderedRetention = 5, "History expires in write order, regardless of clock skew";
-    SyncBase = 5, "A shared merge base for import, export and live sync";
+    SyncBase = 5, "Import, export and registry sync share the last-synced state of each config";
     LocalAdministrators = 5, "Additional local administrators";
 }
 

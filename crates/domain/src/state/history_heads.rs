@@ -1,8 +1,8 @@
-//! The heads of config histories, kept in memory.
+//! In-memory cache of the range of history rows of each config.
 //!
-//! Each write to a config needs the head of its history. A table lookup would slow down as the number of configs grows,
-//! so the head is cached in eight bytes next to the stable version. A key without a stable version has no history
-//! unless it is one of the [`OrphanedHistories`]; the tables are read only for those.
+//! Each write to a config needs the row range of its history. A table lookup would slow down as the number of
+//! configs grows, so the range is cached in eight bytes next to the stable version. A key without a stable
+//! version has no history unless it is one of the [`OrphanedHistories`]; the tables are read only for those.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -16,13 +16,13 @@ use super::{ApplyError, OpenError};
 use crate::config::{Entry, HistoryPosition};
 use crate::model::ConfigKey;
 
-/// Marks a history without rows. No other head has this value: for a history with rows, the upper half holds the next
-/// row number, which is above 0.
+/// Marks a history without rows. No other packed row range has this value: for a history with rows, the upper
+/// half holds the next row number, which is above 0.
 const EMPTY_HISTORY_HEAD: u64 = 1;
 
-/// Packs a head into eight bytes: the next row number (32 bits), the number of rows (16) and the day of the newest row
-/// (16). Returns 0 if the head does not fit, and it must be looked up in the tables: after 4 billion writes, with more
-/// than 65,535 rows, or after the year 2149.
+/// Packs the row range of a config history into eight bytes: the next row number (32 bits), the number of
+/// rows (16) and the day of the newest row (16). Returns 0 if the range does not fit, and it must be looked
+/// up in the tables: after 4 billion writes, with more than 65,535 rows, or after the year 2149.
 pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
     if head.is_empty() {
         return HistoryPosition(EMPTY_HISTORY_HEAD);
@@ -40,7 +40,7 @@ pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
     }
 }
 
-/// The inverse of [`pack`]; `None` for 0.
+/// Decodes a history row range encoded by [`pack`]; `None` for 0.
 pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHead> {
     if mark <= EMPTY_HISTORY_HEAD {
         return (mark == EMPTY_HISTORY_HEAD).then(HistoryHead::default);
@@ -53,7 +53,7 @@ pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHe
     })
 }
 
-/// A history head that was changed by the log entries being applied.
+/// A change to the row range of a config's history, made by the log entries being applied.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HeadChange {
     /// The row range of the history after the change.
@@ -116,10 +116,11 @@ impl OrphanedHistories {
     }
 }
 
-/// Attaches the history head to each config, and returns the keys that have no config. `configs` must be sorted by key.
+/// Attaches its history row range to each config, and returns the keys that have no config. `configs` must be
+/// sorted by key.
 ///
-/// This runs after the config scan instead of concurrently, because each scan keeps one block of every stored run in
-/// memory.
+/// This runs after the config scan instead of concurrently, because each scan keeps one block of every sorted
+/// run of the LSM tree in memory.
 pub(super) fn load(
     tables: &Tables,
     configs: &mut [Arc<Entry>],
@@ -138,7 +139,7 @@ pub(super) fn load(
     }
 }
 
-/// Reads the head (row range) of a config's history from the tables.
+/// Reads the row range of a config's history from the tables.
 pub(super) fn look_up_head(
     tables: &Tables,
     key: &ConfigKey,
@@ -157,8 +158,8 @@ fn is_corruption(tables: &Tables, error: &StorageError) -> bool {
     !error.is_os_error() && !tables.verifier().verify_now().state.is_empty()
 }
 
-/// Rebuilds the heads from the history rows with this key prefix. Only a sole voter does this, to replace damaged
-/// heads. A member of a larger cluster is repaired from its peers.
+/// Rebuilds the row ranges of config histories from the history rows with this key prefix. Only a sole voter
+/// does this, to replace corrupt ranges. A member of a larger cluster is repaired from its peers.
 fn rebuild_heads<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryHead>, E>
 where
     E: From<StorageError> + From<RowError>,
@@ -177,7 +178,7 @@ where
     Ok(heads)
 }
 
-/// Attaches each history head to its config in one pass. Both inputs are sorted by key.
+/// Attaches each history row range to its config in one pass. Both inputs are sorted by key.
 fn attach_heads(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
@@ -209,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn head_round_trips_or_requires_lookup() {
+    fn packed_history_range_round_trips_or_requires_lookup() {
         let head = |oldest, next, day| HistoryHead { oldest, next, day };
         let max = u64::from(u32::MAX);
         for kept in [

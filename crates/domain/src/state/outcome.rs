@@ -45,7 +45,7 @@ pub enum Outcome {
     NamingDone,
     /// A naming command was rejected. Nothing was changed.
     NamingRefused(naming::ServiceRejection),
-    /// Number of the named services or instances that existed and were changed or removed.
+    /// Number of services or instances in the command that existed and were changed or removed.
     NamingChanged(u32),
     /// Users, roles or permissions were changed.
     AccessDone,
@@ -53,9 +53,9 @@ pub enum Outcome {
     AccessRefused(access::DirectoryError),
     /// Result of an operation on a lock.
     Lock(lock::LockOutcome),
-    /// The sync task or its records were changed.
+    /// The registry sync task or its per-object sync state was changed.
     FollowDone,
-    /// The change to the sync task or its records was rejected.
+    /// The change to the registry sync task or its per-object sync state was rejected.
     FollowRefused(follow::SyncEditRejection),
     /// A prompt or a skill was changed.
     ResourceDone,

@@ -77,7 +77,7 @@ pub(super) struct InMemoryState {
     store: Store,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
-    /// The current sync task, if any.
+    /// The current registry sync task, if any.
     sync_task: ArcSwapOption<SyncTask>,
     documents: ArcSwap<Documents>,
 }
@@ -186,7 +186,7 @@ impl Reader {
     /// [`Store::try_for_each`].
     ///
     /// # Errors
-    /// The first error of `found`.
+    /// Returns the first error that `found` returns.
     pub fn try_for_each<E>(
         &self,
         query: &Query,
@@ -397,7 +397,7 @@ impl Reader {
         self.tables.size_bytes()
     }
 
-    /// Returns the current sync task, from memory.
+    /// Returns the current registry sync task, from memory.
     pub fn sync_task(&self) -> Option<Arc<SyncTask>> {
         self.view.load().sync_task.load_full()
     }
@@ -604,8 +604,8 @@ fn resolve_history_content(
     Ok(found.map(|(_, content)| ConfigHistoryRow { content, ..row }))
 }
 
-/// Returns the content of the first of these rows that belongs to the stable version, or the content of the current
-/// config if there is none.
+/// Returns the content of the first of these history rows that belongs to the stable version, or the content
+/// of the current config if there is none.
 fn next_stable_content(
     tables: &TablesView,
     key: &ConfigKey,

@@ -9,7 +9,7 @@
 //! | 5 namespaces | ID | a user-created namespace |
 //! | 6 configs | config key | the stable version |
 //! | 7 grays | config key, 0, name | a gray version |
-//! | 8 history heads | config key | the range of history rows |
+//! | 8 history ranges | config key | the range of history rows |
 //! | 9 history | config key, 0, sequence number | a history row |
 //! | 10 history days | days since the epoch, config key | empty: this config has rows on that day |
 //! | 11 naming services | service key | the settings of a service |
@@ -21,17 +21,17 @@
 //! | 17 roles | role, 0, user | empty: the user has the role |
 //! | 18 permissions | role, 0, resource, 0, actions | empty: the role has the permission |
 //! | 19 access settings | name | value |
-//! | 20 audit head | empty | the range of audit rows |
+//! | 20 audit range | empty | the range of audit rows |
 //! | 21 audit | number | who changed what |
 //! | 22 locks | kind, 0, name | the holder and the waiters of a distributed lock |
 //! | 23 API tokens | name | a token for scripts and tools |
-//! | 32 sync task | empty | the remote registry that is synced, and the progress |
-//! | 33 sync records | kind, config key or service key, 0, endpoint | the sync state of one entry |
-//! | 34 copies | service key, 0, endpoint | a copy of a remote instance |
+//! | 32 registry sync task | empty | the remote registry that is synced, and the progress |
+//! | 33 sync state records | kind, config key or service key, 0, endpoint | the sync state of one entry |
+//! | 34 mirrored instances | service key, 0, endpoint | a copy of a remote instance |
 //! | 40 prompts and skills | kind, 0, namespace, 0, name | a prompt or a skill with its versions |
 //! | 41 prompt and skill contents | as above, 0, version | the content of a version |
-//! | 48 proposals | number | a proposal without its contents |
-//! | 49 proposal contents | number | the changes in a proposal |
+//! | 48 proposals | ID | a proposal without its contents |
+//! | 49 proposal contents | ID | the changes in a proposal |
 //! | 50 approval rules | namespace | which configs can change only through approved proposals |
 //! | 51 credential indexes | user | log index at which the password or external account was last set |
 //!
@@ -118,9 +118,9 @@ pub struct RowError {
 /// as corrupt ([`DISCARDABLE_TABLES`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct HistoryHead {
-    /// Number of the oldest row.
+    /// Sequence number of the oldest history row.
     pub(super) oldest: u64,
-    /// Number that the next row will get.
+    /// Sequence number that the next history row will get.
     pub(super) next: u64,
     /// Day of the newest row. The table of history days has a row for each day on which this config has history rows.
     pub(super) day: u64,
@@ -194,7 +194,7 @@ pub(super) fn outcome_block_key(node: NodeId, block: u64) -> [u8; 16] {
     key
 }
 
-/// A block of outcomes. `None` for an empty block, whose row is removed.
+/// Encodes a block of command outcomes. `None` for an empty block, whose row is removed.
 pub(super) fn encode_outcome_block(
     outcomes: impl Iterator<Item = (u64, Outcome)>,
 ) -> Option<wire::ResultBlock> {
@@ -395,7 +395,7 @@ pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
         user: gray.user.to_string(),
         ip: gray.ip.to_string(),
         rule: Some(rule_to_wire(&gray.rule)),
-        // Below level 3, a gray version has none of these attributes.
+        // Below feature level 3, a gray version has none of these attributes.
         more: Some(extra_attributes_to_wire(&gray.attributes))
             .filter(|more| *more != wire::MoreAttributes::default()),
     };
@@ -534,7 +534,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
     }
 }
 
-/// The day after which a row may be removed by age.
+/// The day after which a history row may be removed by age.
 pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
     Ok(read_history_position(row)?.day)
 }

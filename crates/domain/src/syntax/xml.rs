@@ -80,7 +80,7 @@ fn ignored_ranges(text: &str) -> Vec<Range<usize>> {
         } else if rest.starts_with('%') {
             prolog.consume_through_delimiter(";")
         } else if rest.starts_with("<!ENTITY") {
-            // This part is kept for the parser.
+            // Entity declarations are not blanked out, because the XML parser needs them.
             match prolog.consume_through_delimiter(">") {
                 Some(_) => continue,
                 None => None,

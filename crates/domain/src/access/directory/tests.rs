@@ -1,4 +1,4 @@
-//! Tests of the directory's rules, and of rebuilding it from its changes.
+//! Tests of the rules for changing users, roles and permissions, and of reloading them from stored rows.
 
 use super::*;
 use crate::access::resource::Kind;
@@ -196,7 +196,7 @@ fn password_change_revokes_tokens_unless_kept() {
 /// Property: applying all computed changes in order to an empty directory gives the same directory, so the directory
 /// can be loaded from the stored rows.
 #[test]
-fn changes_rebuild_directory() {
+fn replaying_changes_rebuilds_user_directory() {
     for seed in 1..200_u64 {
         let mut random = seed;
         let mut next = |below: u64| {

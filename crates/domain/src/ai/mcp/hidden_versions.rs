@@ -53,7 +53,7 @@ impl McpServerSummary {
             .to_string()
     }
 
-    /// Adds a draft. The server may be new.
+    /// Adds a draft version, which may be the first version of the MCP server.
     pub fn add_draft(&mut self, id: &str, name: &str, version: &str, now_ms: i64) {
         self.0.insert("id".to_owned(), id.into());
         self.0.insert("name".to_owned(), name.into());

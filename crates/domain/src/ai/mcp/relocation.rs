@@ -30,7 +30,7 @@ pub fn relocate_config_content(
     relocate_specification(&mut server, from, to).then(|| Value::Object(server).to_string())
 }
 
-/// Like [`relocate_config_content`], for a specification. Returns whether it was modified.
+/// Like [`relocate_config_content`], for an MCP server specification. Returns whether it was modified.
 pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
     let mut own: Vec<_> = own_namespace(server).into_iter().chain(from.cloned()).collect();
     own.retain(|namespace| namespace != to);
@@ -48,21 +48,21 @@ pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, t
     true
 }
 
-/// Records the namespace of a version that refers to services.
+/// Records the namespace of an MCP server version that refers to services.
 pub fn set_own_namespace(server: &mut Object, namespace: &NamespaceId) {
     if !service_references(server).is_empty() {
         server.insert(NAMESPACE_FIELD.to_owned(), namespace.as_public_str().into());
     }
 }
 
-/// Returns the namespace in which the specification was originally stored.
+/// Returns the namespace in which the MCP server specification was originally stored.
 fn own_namespace(server: &Object) -> Option<NamespaceId> {
     if let Some(named) = string_field(server, NAMESPACE_FIELD) {
         return Some(NamespaceId::new(named));
     }
     let name = string_field(server, "name")?;
     let is_own = |service: &ServiceRef| {
-        // Nacos 3.0 uses the server name, without the version, as the service name.
+        // Nacos 3.0 uses the MCP server name, without the version, as the service name.
         let is_named =
             service.service == name || server_name_from_service(&service.service).as_deref() == Some(name);
         let id = derive_server_id(NamespaceId::new(&service.namespace).as_str(), name);
@@ -96,7 +96,7 @@ mod tests {
 
     use super::*;
 
-    /// A version with a backend service in `test`, and frontend services in `test` and `shared`.
+    /// An MCP server version with a backend service in `test`, and frontend services in `test` and `shared`.
     fn server(group: &str, service: &str) -> Value {
         let front = |namespace: &str| json!({"endpointType": "REF", "endpointData": {"namespaceId": namespace, "groupName": "g", "serviceName": "gate"}});
         json!({"name": "stock", "remoteServerConfig": {
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn repeated_copy_keeps_explicit_reference() {
+    fn repeated_copy_keeps_reference_to_other_namespace() {
         let first = relocate_server(&server("g", "stock-app"), Some("test"), "").expect("it has moved");
         assert_eq!(
             namespaces(relocate_server(&first, None, "prod")),

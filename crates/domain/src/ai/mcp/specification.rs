@@ -1,4 +1,4 @@
-//! Fields that the registry adds to the specification of a version before storing it.
+//! Fields that the registry adds to the MCP server specification of a version before storing it.
 
 use serde_json::{Value, json};
 
@@ -28,7 +28,8 @@ pub enum InvalidEndpointSpec {
     Address,
 }
 
-/// The service that the registry creates for a version that does not reference an existing service.
+/// The service that the registry creates for an MCP server version that does not reference an existing
+/// service.
 pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
@@ -38,7 +39,7 @@ pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> 
     }
 }
 
-/// The address of [`generated_service`], if the version was released with a direct address.
+/// The address of [`generated_service`], if the MCP server version was released with a direct address.
 pub fn direct_address(server: &Object) -> Option<Address> {
     parse_address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
 }
@@ -51,7 +52,7 @@ fn parse_address(data: &Object) -> Option<Address> {
     Some((string_field(data, "address")?.to_owned(), port))
 }
 
-/// Adds a reference to the backend service to a specification sent by a client.
+/// Adds a reference to the backend service to an MCP server specification sent by a client.
 ///
 /// # Errors
 /// See [`InvalidEndpointSpec`].
@@ -61,7 +62,7 @@ pub fn add_service_reference(
     namespace: &NamespaceId,
 ) -> Result<Object, InvalidEndpointSpec> {
     let mut server = without_nulls(given.clone());
-    // Clients read a server, modify it and send the entire object back, possibly to another namespace.
+    // Clients read an MCP server, modify it and send the entire object back, possibly to another namespace.
     if string_field(&server, "namespaceId").is_some() {
         relocate_specification(&mut server, None, namespace);
     }
@@ -87,8 +88,8 @@ pub fn add_service_reference(
                 direct = Some(address);
                 with_protocol(protocol)
             }
-            // The specification is either a new version that reuses the address of an earlier one, or a version from
-            // rnacos 0.3, which did not encode names.
+            // The MCP server specification is either a new version that reuses the address of an earlier one,
+            // or a version from rnacos 0.3, which did not encode names.
             (None, Some(service))
                 if server_name_from_service(&service.service).as_deref() == Some(name)
                     && (direct.is_some() || validate::service_name(&service.service).is_err()) =>
@@ -141,7 +142,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
     }
 }
 
-/// Adds the ID, the timestamp, and the references to its tools and resources to a specification.
+/// Adds the ID, the timestamp, and the references to its tools and resources to an MCP server specification.
 pub fn add_generated_fields(
     server: &mut Object,
     id: &str,

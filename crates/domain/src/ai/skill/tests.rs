@@ -228,7 +228,7 @@ fn path_traversal_and_links_are_rejected() {
     assert!(matches!(unpack(&packed), Err(InvalidSkill::Path(_))));
 }
 
-/// A file of 10 MiB can declare gigabytes and hundreds of thousands of entries.
+/// A 10 MiB zip file can declare gigabytes of content and hundreds of thousands of entries.
 #[test]
 fn large_uploads_are_rejected() {
     let zeros = vec![0; 4 << 20];

@@ -1,4 +1,4 @@
-//! Tests of the rules for publishing and removing.
+//! Tests of the rules for publishing and removing configs.
 
 use super::*;
 use crate::model::NamespaceId;
@@ -81,7 +81,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     };
     let edit = publish(before, &second, change_ids(8)).expect("updates");
     assert!(edit.affects_clients);
-    // The row contains the previous content and the author of the change.
+    // The history row contains the previous content and the author of the config change.
     assert_eq!(
         (edit.history.operation, &edit.history.content[..]),
         (Operation::Update, &b"one"[..])

@@ -9,10 +9,10 @@ use super::{Distro, VERIFY_INTERVAL_MS};
 use crate::distro::GRACE_PERIOD_MS;
 use crate::distro::message::{Message, OriginDigest};
 
-/// Maximum number of buckets per request. One page of each fits into the peer's queue.
+/// Maximum number of service buckets per request. One page of each fits into the peer's queue.
 const BUCKETS_PER_REQUEST: usize = 16;
 
-/// Buckets of one origin that are being fetched from a peer.
+/// Buckets of one origin node that are being fetched from a peer.
 #[derive(Debug)]
 pub(super) struct BucketFetch {
     /// Buckets not yet requested.
@@ -21,7 +21,7 @@ pub(super) struct BucketFetch {
     requested: BTreeSet<usize>,
     /// Partially received buckets, each with its last received record.
     partial: Vec<(usize, RecordKey)>,
-    /// The lowest revision up to which any received bucket is complete.
+    /// The lowest revision up to which the received buckets of services are complete.
     through: Revision,
 }
 
@@ -67,14 +67,15 @@ impl Distro {
                 if absent_ms.is_some() && given_up {
                     continue;
                 }
-                // A connected origin is the better source of its own records. Of two nodes that know the same revision,
-                // only one fetches from the other. The exception is a record received ahead of its batch, which only
-                // one of them may have; an extra request is then harmless.
+                // A connected origin is the better source of its own instance records. Of two nodes that know
+                // the same revision, only one fetches from the other. The exception is a record received
+                // ahead of its batch, which only one of them may have; an extra request is then harmless.
                 let has_early_record = newest > known || registry.newest_origin_revision(origin) > ours;
                 let gives_way = from < me || has_early_record;
                 !living.contains(&origin) && (known > ours || (known == ours && gives_way))
             };
-            // A fetch in progress already returns the current state.
+            // A fetch of the same instance records is already in progress and will return their current
+            // state.
             if !compare || peer.pulls.contains_key(&origin) {
                 continue;
             }
@@ -194,7 +195,7 @@ impl Distro {
                 pull.through = pull.through.min(through);
                 pull.partial.extend(rest.map(|after| (number, after)));
             }
-            // The origin was restarted in the meantime.
+            // The origin node was restarted in the meantime.
             Err(_) => drop(peer.pulls.remove(&origin)),
         }
         self.request_buckets(now_ms, registry, from);

@@ -1,4 +1,4 @@
-//! Exchange of stamps: the logical timestamps that nodes attach to changed services.
+//! Exchanges the logical timestamps of changed services between nodes.
 
 use std::collections::BTreeSet;
 
@@ -9,25 +9,28 @@ use crate::naming::{Registry, Stamp};
 use super::{Distro, PEER_TIMEOUT_MS};
 use crate::distro::message::Message;
 
-/// Maximum number of stamps in a message.
+/// Maximum number of timestamps in a message.
 const STAMPS_PER_MESSAGE_MAX: usize = 1_024;
-/// Interval at which stamps are sent, in milliseconds. A constantly changing service is sent once per interval.
+/// Interval at which timestamps are sent, in milliseconds. A constantly changing service is sent once per
+/// interval.
 const STAMP_SEND_INTERVAL_MS: u64 = 1_000;
 /// After this many milliseconds, a message has either arrived or its stream was closed.
 const DELIVERY_TIMEOUT_MS: u64 = 3 * PEER_TIMEOUT_MS;
-/// Maximum number of stamps resent at a time to members that were disconnected when the stamps changed.
+/// Maximum number of timestamps resent at a time to members that were disconnected when the timestamps
+/// changed.
 const STAMPS_RESENT_MAX: usize = 8 * STAMPS_PER_MESSAGE_MAX;
 
-/// Service stamps (logical timestamps) that have not been delivered to all peers yet.
+/// Service timestamps that have not been delivered to all peers yet.
 #[derive(Debug)]
 pub(super) struct PendingStamps {
-    /// Time at which stamps were last sent, in monotonic milliseconds.
+    /// Time at which timestamps were last sent, in monotonic milliseconds.
     since_ms: u64,
-    /// Services whose stamps a member has missed because it was not connected.
+    /// Services whose timestamps a member has missed because it was not connected.
     missed: BTreeSet<ServiceKey>,
-    /// Services whose stamps were sent in the current and the previous period. They may be lost if a stream closes.
+    /// Services whose timestamps were sent in the current and the previous period. They may be lost if a
+    /// stream closes.
     sent: [BTreeSet<ServiceKey>; 2],
-    /// Start of the current period, in monotonic milliseconds.
+    /// Start of the period that `sent` currently records, in monotonic milliseconds.
     sent_since_ms: u64,
 }
 
@@ -41,12 +44,12 @@ impl PendingStamps {
         }
     }
 
-    /// Handles a closed stream: recently sent stamps must be sent again.
+    /// Handles a closed stream: recently sent timestamps must be sent again.
     pub(super) fn requeue_recent(&mut self) {
         self.missed.extend(self.sent.iter().flatten().cloned());
     }
 
-    /// Takes the service stamps that are due to be sent. The result is usually empty.
+    /// Takes the service timestamps that are due to be sent. The result is usually empty.
     fn take_due_stamps(
         &mut self,
         now_ms: u64,
@@ -80,7 +83,8 @@ impl PendingStamps {
 }
 
 impl Distro {
-    /// Sends new stamps to all peers, so that no other node shows a later change of a service with a lower stamp.
+    /// Sends new timestamps to all peers, so that no other node shows a later change of a service with a
+    /// lower timestamp.
     pub(super) fn send_stamps(&mut self, now_ms: u64, registry: &mut Registry) {
         let all_hear = self.live_members().count() == self.members.len();
         let stamps = self.stamps.take_due_stamps(now_ms, registry, all_hear);

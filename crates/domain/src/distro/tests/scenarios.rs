@@ -1,4 +1,4 @@
-//! Scenarios with few nodes, message by message.
+//! Deterministic replication tests on small clusters, with explicit message delivery.
 
 use std::collections::BTreeMap;
 
@@ -328,7 +328,7 @@ fn stamps_exceed_intermediate_stamps_of_other_nodes() {
     for id in 1..=3 {
         assert!(stamp(&mut nodes, id) > between, "node {id}");
     }
-    // A member that was down when a stamp was sent receives it later.
+    // A member that was down when a timestamp was sent receives it later.
     nodes.stop_node(2);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.advance_time(3_000);
@@ -400,7 +400,7 @@ fn node_keeps_loading_until_members_are_known() {
 }
 
 #[test]
-fn client_wait_ends_at_own_deadline_or_with_complete_peer() {
+fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
     let mut nodes = DistroTestCluster::default();
     let awaits = |nodes: &mut DistroTestCluster, id| {
         nodes.with_node(id, |node, now_ms| node.distro.is_waiting_for_clients(now_ms))

@@ -1,9 +1,10 @@
 //! Simulates several nodes, their clients and a faulty network in virtual time, controlled by a seed.
 //!
-//! Nodes crash, alone or all together, lose their disks, are suspended, or are partitioned. Clients register, send
-//! heartbeats, move, deregister and die. Meanwhile, the stamps of a service may only increase on each node, and every
-//! node that serves reads must list all live instances. After all faults are healed, all nodes must list exactly these
-//! instances, with stamps above those of any other list that a node has ever served.
+//! Nodes crash, alone or all together, lose their disks, are suspended, or are partitioned. Clients register,
+//! send heartbeats, move, deregister and die. Meanwhile, the timestamps of a service may only increase on
+//! each node, and every node that serves reads must list all live instances. After all faults are healed, all
+//! nodes must list exactly these instances, with timestamps above those of any other list that a node has
+//! ever served.
 //!
 //! `DISTRO_SEEDS=2000 cargo test -p domain --lib distro::tests::sim` runs longer; `DISTRO_SEED=7` runs one.
 
@@ -86,7 +87,7 @@ struct DistroSimulation {
     /// Pairs of nodes with an open stream.
     streams: BTreeSet<(u64, u64)>,
     connections: u64,
-    /// For each list of a service, the highest stamp with which any node has shown it.
+    /// For each instance list of a service, the highest timestamp with which any node has shown it.
     highest_stamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Stamp>>,
     /// The state of a service that each node showed at the last check.
     last_views: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
@@ -112,9 +113,9 @@ fn ordered_node_pair(a: u64, b: u64) -> (u64, u64) {
 /// The persistent state of a node.
 #[derive(Clone, Copy, Default)]
 struct PersistedClockState {
-    /// Reserved upper bound, far above all list stamps (logical timestamps) that the node has issued.
+    /// Reserved upper bound, far above all instance list timestamps that the node has issued.
     reserved: u64,
-    /// How far the operation clock is ahead of the wall clock, in milliseconds.
+    /// How far the logical clock for client operations is ahead of the wall clock, in milliseconds.
     ahead_ms: u64,
 }
 
@@ -122,7 +123,6 @@ fn wall_clock_ms(now_ms: u64, skew_ms: u64) -> u64 {
     1_000_000_000 + now_ms + skew_ms
 }
 
-/// Creates a freshly started node.
 fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
     let me = Origin { node: id, boot };
     let wall_ms = wall_clock_ms(now_ms, skew_ms);
@@ -144,7 +144,6 @@ fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState
 }
 
 impl Node {
-    /// Whether the node serves reads.
     fn serves_reads(&self, now_ms: u64) -> bool {
         self.up && !self.distro.is_loading() && !self.distro.is_waiting_for_clients(now_ms)
     }
@@ -217,7 +216,6 @@ impl DistroSimulation {
         self.clients.iter().filter(|client| client.alive).count()
     }
 
-    /// The current time on a node.
     fn node_time_ms(&self, id: u64) -> u64 {
         CLOCK_START_MS + self.now_ms - self.nodes[&id].started_ms
     }
@@ -263,7 +261,7 @@ impl DistroSimulation {
         }
         let other = id % NODES + 1;
         if self.random_chance(6) {
-            // Shorter than the grace period, so no records may be dropped.
+            // Shorter than the grace period, so no instance records may be dropped.
             let until = self.now_ms + self.random.random_range(100..12_000);
             self.trace(|| format!("cut {id} {other} until {until}"));
             self.cut.entry(ordered_node_pair(id, other)).or_insert(until);
@@ -325,7 +323,6 @@ impl DistroSimulation {
         self.check_views();
     }
 
-    /// Sends the messages of a node.
     fn send_outgoing_messages(&mut self, id: u64) {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
@@ -662,7 +659,7 @@ impl DistroSimulation {
             } => (*id, *id),
             ClientTransport::Connected { .. } => return,
             // The order of two operations on different nodes is undefined until the nodes exchange messages.
-            // Waiting one second gives the later operation the higher stamp.
+            // Waiting one second gives the later operation the higher timestamp.
             ClientTransport::Heartbeats { next_ms } if *next_ms > now + 4_000 => return,
             ClientTransport::Heartbeats { .. } => match self.pick_available_node() {
                 Some(id) => (id, self.responsible_node(id, &service)),
@@ -685,7 +682,6 @@ impl DistroSimulation {
 
     // Invariants.
 
-    /// The instances that a node shows.
     fn visible_instances(node: &Node, service: &ServiceKey) -> HealthByPort {
         let view = node.registry.view(service, &Filter::default());
         let hosts = view.unwrap_or_default().hosts;
@@ -772,7 +768,7 @@ impl DistroSimulation {
         }
     }
 
-    /// Records the lists that are currently served.
+    /// Records the instance lists that are currently served.
     fn check_views(&mut self) {
         for (id, node) in &self.nodes {
             if !node.serves_reads(self.node_time_ms(*id)) {
@@ -793,7 +789,8 @@ impl DistroSimulation {
         }
     }
 
-    /// A client that has received an earlier list, from any node, must accept the current one as newer.
+    /// A client that has received an earlier instance list, from any node, must accept the current one as
+    /// newer.
     fn assert_current_stamps_are_highest(&self) {
         for (id, node) in &self.nodes {
             for (service, ever) in &self.highest_stamps {
@@ -837,7 +834,7 @@ impl DistroSimulation {
         }
     }
 
-    /// Returns whether the replicas on every node equal the records of their origins.
+    /// Returns whether the replicas on every node equal the instance records of their origins.
     fn replicas_match_origins(&self) -> bool {
         let nodes = || self.nodes.values();
         nodes().all(|node| {

@@ -1,5 +1,5 @@
-//! Seeded simulation of complete migrations. Applications restart on either side, operators edit them in both consoles,
-//! Nacos restarts, the connection is lost, and the sync fails over to another node.
+//! Seeded simulation of complete migrations. Applications restart in either registry, operators edit them in
+//! both consoles, Nacos restarts, the connection is lost, and the sync fails over to another node.
 //!
 //! `SEEDS=10000 cargo test -p domain follow::tests::simulation` runs more seeds. A failure prints the event history of
 //! the application.
@@ -20,24 +20,24 @@ use crate::naming::{Instance, MetadataPatch, OverridePatch};
 
 /// Duration of a step, in milliseconds.
 const STEP_MS: u64 = 100;
-/// Time within which both sides converge after a change, in milliseconds. It allows for a registration that an unknown
-/// edit overrides.
+/// Time within which both registries converge after a change, in milliseconds. It allows for a registration
+/// that is hidden by an unknown operator override.
 const CONVERGENCE_MS: u64 = 3_500;
-/// Time within which both sides converge after a fault, in milliseconds. A lost write is retried after 10 s, and a
-/// restart delays removals by 30 s.
+/// Time within which both registries converge after a fault, in milliseconds. A lost write is retried after
+/// 10 s, and a restart delays removals by 30 s.
 const RECOVERY_MS: u64 = 35_000;
 
 #[derive(Debug)]
 struct Application {
     endpoint: Endpoint,
     client: Client,
-    /// The side on which the application runs.
+    /// The registry on which the application runs.
     side: Option<Side>,
     version: u32,
     /// The weight that an operator last set.
     weight: f64,
     is_offline: bool,
-    /// Whether the values that operators last set have reached both sides.
+    /// Whether the values that operators last set have reached both registries.
     is_edit_synced: bool,
     /// Whether the values that operators last set must still apply. A persistent instance that is deleted and
     /// registered again is a new instance.
@@ -61,7 +61,7 @@ struct MigrationSimulation {
     nacos: Nacos,
     cluster: Cluster,
     applications: Vec<Application>,
-    /// Time until which the sync worker is inactive, in milliseconds.
+    /// Time until which the registry sync worker is inactive, in milliseconds.
     inactive_until_ms: u64,
     /// Start time of the last fault, in milliseconds.
     fault_start_ms: u64,
@@ -100,7 +100,7 @@ impl MigrationSimulation {
         }
     }
 
-    /// Advances time for the remote registry, its clients and the sync worker.
+    /// Advances time for the remote registry, its clients and the registry sync worker.
     fn step(&mut self, loses: f64) {
         let now_ms = self.nacos.now_ms + STEP_MS;
         self.nacos.advance_time(now_ms);
@@ -182,8 +182,8 @@ impl MigrationSimulation {
             Side::Remote => self.nacos.visible_instance(&one.endpoint),
             Side::Local => self.cluster.visible_instance(&one.endpoint),
         };
-        // The sync worker cannot distinguish this edit from an expiring edit; docs/guides/sync-behavior.md
-        // documents the limitation.
+        // The registry sync worker cannot distinguish this console edit from the expiry of a Nacos instance
+        // override; docs/guides/sync-behavior.md documents the limitation.
         let is_unclear = side == Side::Remote && self.nacos.is_edit_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
@@ -216,7 +216,7 @@ impl MigrationSimulation {
     }
 
     /// Applies at most one random event to an application. No event occurs until the last edit has reached
-    /// both sides.
+    /// both registries.
     fn apply_random_event(&mut self, number: usize) {
         let now_ms = self.nacos.now_ms;
         let one = &self.applications[number];
@@ -234,8 +234,8 @@ impl MigrationSimulation {
                 )
             })
         });
-        // If both sides change concurrently, the local side wins. For a new leader, all changes since the previous
-        // leader are concurrent.
+        // If both registries change concurrently, the local side wins. For a new leader, all changes since
+        // the previous leader are concurrent.
         let is_alike = there == here
             && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
         let side = [Side::Remote, Side::Local][self.random.random_range(0..2)];
@@ -333,13 +333,13 @@ fn run(seed: u64) {
         (0..world.applications.len()).for_each(|number| world.apply_random_event(number));
         world.check_all_applications(seed);
     }
-    // Without changes, the sync worker becomes idle.
+    // Without changes, the registry sync worker becomes idle.
     (0..1_000).for_each(|_| world.step(0.0));
     let written = world.cluster.written;
     (0..200).for_each(|_| world.step(0.0));
     world.check_all_applications(seed);
     assert_eq!(world.cluster.written, written, "seed {seed}: it goes on writing");
-    // Stop all applications. If synced instances were synced back, they would keep each other alive.
+    // Stop all applications. If mirrored instances were synced back, they would keep each other alive.
     (0..world.applications.len()).for_each(|number| world.stop_application(number));
     (0..1_000).for_each(|_| world.step(0.0));
     let cluster = &world.cluster;

@@ -24,8 +24,8 @@ pub(in crate::naming) struct DnsIndex {
     namespaces: Namespaces,
     /// Secret hash seed, so that an attacker cannot construct colliding names.
     seed: u64,
-    /// Keyed by a 128-bit hash of the name. With names as keys, each query would cost an additional cache miss, and
-    /// growing the map would read all names.
+    /// Keyed by a 128-bit hash of the DNS name. With names as keys, each query would cost an additional cache
+    /// miss, and growing the map would read all names.
     nodes: HashMap<u128, DnsNameNode, SeededHashBuilder>,
 }
 
@@ -49,7 +49,7 @@ pub(super) enum NameForm {
     Service,
 }
 
-/// The result of resolving a name in one form.
+/// The result of resolving a DNS name in one form.
 #[derive(Clone, Debug)]
 pub(super) enum Resolution {
     Service(Arc<DnsService>),
@@ -94,7 +94,7 @@ impl DnsIndex {
         Ok(())
     }
 
-    /// Sets whether a service exists.
+    /// Adds a service to the DNS index, or removes it.
     pub(in crate::naming) fn set_service_exists(&mut self, key: &ServiceKey, exists: bool) {
         if self.check_indexable(key).is_err() {
             return;
@@ -149,7 +149,7 @@ impl DnsIndex {
         }
     }
 
-    /// Resolves a name in the given form. Also returns whether it has child names.
+    /// Resolves a DNS name in the given form. Also returns whether it has child names.
     pub(super) fn resolve(
         &mut self,
         name: &str,
@@ -173,7 +173,7 @@ impl DnsIndex {
         (known.clone(), node.descendant_count > 0)
     }
 
-    /// Returns the service that a name resolves to in any form, without reading its instances.
+    /// Returns the service that a DNS name resolves to in any form, without reading its instances.
     pub(super) fn owning_service(&self, name: &str) -> Option<&ServiceKey> {
         let mut winners = NameForm::ALL.into_iter().filter_map(|form| {
             let node = self.nodes.get(&self.hash_expanded_name(name, form)?)?;
@@ -203,7 +203,6 @@ impl DnsIndex {
         xxh3_128_with_seed(name, self.seed)
     }
 
-    /// Number of names.
     #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.nodes.len()
@@ -231,7 +230,7 @@ impl NameForm {
         }
     }
 
-    /// The name of a service in this form, if it has one.
+    /// The DNS name of a service in this form, if it has one.
     pub(super) fn service_dns_name(self, key: &ServiceKey) -> Option<String> {
         let full = full_name(key);
         let name = full
@@ -241,7 +240,7 @@ impl NameForm {
     }
 }
 
-/// The name matches several services, and none takes precedence.
+/// The DNS name matches several services, and none takes precedence.
 struct AmbiguousName;
 
 /// Selects among services with the same full name. For `a.b.c`, service `a` in group `b.c` takes precedence over

@@ -80,7 +80,7 @@ impl Targets {
                 Some(SrvTarget {
                     host: Host::parse(&endpoint.ip)?,
                     port: endpoint.port,
-                    // The conversion saturates.
+                    // The cast of the weight to `u16` saturates instead of overflowing.
                     weight: ((seen.instance.weight * 100.0).round() as u16).max(1),
                 })
             })

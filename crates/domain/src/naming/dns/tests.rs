@@ -301,8 +301,8 @@ fn assert_matches_model(registry: &mut Registry, model: &Model, names: &BTreeSet
     }
 }
 
-/// Uses few names, so that they collide in every way. The index is enabled at a random step and must be empty at the
-/// end.
+/// Uses few service names, to cover every kind of DNS name collision. The DNS index is enabled at a random
+/// step and must be empty at the end.
 #[test]
 fn names_match_model_in_random_histories() {
     for seed in 0..60 {

@@ -22,9 +22,9 @@ impl Registry {
         Some(self.services.get(service)?.snapshot())
     }
 
-    /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the
-    /// service is unknown. The view changes only together with the first stamp. The current stamp may advance
-    /// without a change.
+    /// Returns the timestamp of the last visible change of a service, and its current timestamp; `None` if
+    /// the service is unknown. The instance list changes only together with the former. The current timestamp
+    /// may advance without a change.
     pub fn service_stamps(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
         let service = self.services.get(service)?;
         Some((service.content_stamp, service.stamp))
@@ -35,7 +35,7 @@ impl Registry {
         self.services.len()
     }
 
-    /// The highest stamp of all records of an instance; the lowest possible stamp if there are none.
+    /// The highest timestamp of all records of an instance; the lowest possible timestamp if there are none.
     pub fn highest_stamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Stamp {
         let entry = self.entry(service, endpoint);
         entry.map(Entry::highest_stamp).unwrap_or_default()
@@ -51,18 +51,19 @@ impl Registry {
         self.clocks.now(now_ms)
     }
 
-    /// Advances the clocks to a peer's logical time, so that no lower stamp is allocated afterwards.
+    /// Advances the clocks to a peer's logical time, so that no lower timestamp is allocated afterwards.
     pub fn advance_clocks(&mut self, now_ms: u64, times: LogicalTimes) {
         self.clocks.observe(now_ms, times);
     }
 
-    /// Advances the operation clock to the time at which another node received a client operation, so that no later
-    /// operation gets a lower stamp.
+    /// Advances the logical clock for client operations to the time at which another node received a client
+    /// operation, so that no later operation gets a lower timestamp.
     pub fn observe_operation_stamp(&mut self, now_ms: u64, asked: Stamp) {
         self.clocks.records.observe(now_ms, asked);
     }
 
-    /// Raises the stamp of a service for a new subscriber, which may have received a higher one from another node.
+    /// Raises the timestamp of a service for a new subscriber, which may have received a higher one from
+    /// another node.
     pub fn raise_stamp(&mut self, now_ms: u64, service: &ServiceKey) -> Stamp {
         match self.services.get_mut(service) {
             Some(service) => {

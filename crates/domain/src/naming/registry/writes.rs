@@ -1,4 +1,4 @@
-//! Changes of records, and the events and stamps that result from them.
+//! Changes of instance records, and the events and timestamps that result from them.
 
 use crate::model::{Endpoint, ServiceKey};
 
@@ -63,7 +63,7 @@ impl Registry {
         }
     }
 
-    /// Writes a record of this node with a stamp above those of all known records of the instance.
+    /// Writes a record of this node with a timestamp above those of all known records of the instance.
     pub(in crate::naming) fn write_winning_record(
         &mut self,
         now_ms: u64,
@@ -80,8 +80,8 @@ impl Registry {
         self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Changes the entry of an instance and emits events if readers see a difference. The new stamp of the service is
-    /// then at least `stamp`.
+    /// Changes the entry of an instance and emits events if readers see a difference. The new timestamp of
+    /// the service is then at least `stamp`.
     pub(in crate::naming) fn edit_entry(
         &mut self,
         now_ms: u64,
@@ -102,7 +102,7 @@ impl Registry {
         shown.edit_entry(now_ms, service, endpoint, stamp, edit);
     }
 
-    /// Raises the stamp of a service after a visible change and emits the event.
+    /// Raises the timestamp of a service after a visible change and emits the event.
     pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
         if let Some(service) = self.services.get_mut(key) {
             self.index.on_service_changed(key);
@@ -142,7 +142,7 @@ pub(in crate::naming) struct ViewUpdater<'a> {
     pub(in crate::naming) index: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
     pub(in crate::naming) clock: &'a mut StampClock,
-    /// Services whose new stamps must be sent to peers; `None` if there are no peers.
+    /// Services whose new timestamps must be sent to peers; `None` if there are no peers.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
 
@@ -188,7 +188,7 @@ impl ViewUpdater<'_> {
     }
 }
 
-/// Gives a service a new stamp after a visible change, and returns the event.
+/// Gives a service a new timestamp after a visible change, and returns the event.
 fn bump_stamp(
     clock: &mut StampClock,
     now_ms: u64,
@@ -200,7 +200,8 @@ fn bump_stamp(
     service.stamp = if is_bug_enabled(Bug::StampsDoNotRise) {
         clock.now(now_ms)
     } else {
-        // The stamp must also exceed `at_least`, because another node may serve different content under that stamp.
+        // The timestamp must also exceed `at_least`, because another node may serve different content under
+        // that timestamp.
         clock.next_stamp(now_ms, service.stamp.max(at_least))
     };
     service.content_stamp = service.stamp;

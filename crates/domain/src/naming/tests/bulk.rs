@@ -10,7 +10,7 @@ fn register_instances(registry: &mut Registry, owner: &Owner, count: usize) {
 }
 
 #[test]
-fn large_origin_is_dropped_incrementally_and_not_advertised() {
+fn many_peer_records_are_dropped_incrementally_and_not_advertised() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 5_000);
     replicate_changes(1, &a, &mut b);
@@ -31,12 +31,12 @@ fn large_origin_is_dropped_incrementally_and_not_advertised() {
 }
 
 #[test]
-fn origin_recovering_during_drop_is_fully_resynced() {
+fn peer_recovering_while_its_records_are_dropped_is_resynced() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 3_000);
     replicate_changes(1, &a, &mut b);
     assert_eq!(b.drop_origin(2, LOCAL_ORIGIN), DropProgress::More);
-    // The changes are sent as to a peer that has no records yet.
+    // The changes are sent as to a peer that has no instance records yet.
     assert!(replicate_changes(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
     while b.drop_origin(4, LOCAL_ORIGIN) == DropProgress::More {}
@@ -105,7 +105,7 @@ fn deadline_renewal_applies_only_to_existing_visible_instances() {
 }
 
 #[test]
-fn large_connection_is_removed_incrementally() {
+fn connection_with_many_instances_is_removed_incrementally() {
     let mut registry = registry(LOCAL_ORIGIN);
     register_instances(&mut registry, &connection("c"), 25);
     let id = Arc::from("c");

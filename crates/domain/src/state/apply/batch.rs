@@ -8,7 +8,7 @@ use crate::state::State;
 use crate::state::outcome::Outcome;
 
 impl State {
-    /// Executes all steps or none. Nothing is written until every step has been validated.
+    /// Executes all batch steps or none. Nothing is written until every step has been validated.
     pub(super) fn apply_config_batch(
         &mut self,
         pending: &mut PendingChanges,

@@ -1,4 +1,4 @@
-//! Applies the commands of the sync task.
+//! Applies the commands of the registry sync task.
 
 use std::sync::Arc;
 
@@ -61,7 +61,8 @@ impl State {
             SyncEdit::PutRecords(notes) => return put_sync_records(pending, notes),
             SyncEdit::Copy(copies) => put_synced_instances(pending, copies, index)?,
             SyncEdit::End => {
-                // Since level 5, the sync records outlive the task and serve as the sync base.
+                // Since feature level 5, the last-synced state is kept after the sync ends, for later imports
+                // and exports.
                 let notes =
                     (!Feature::SyncBase.is_enabled_at_level(self.level)).then_some(rows::SYNC_RECORDS);
                 for table in notes.into_iter().chain([rows::SYNCED_INSTANCES]) {
@@ -77,7 +78,7 @@ impl State {
     }
 }
 
-/// Stores or removes synced instances, and emits a naming event for each.
+/// Stores or removes mirrored instances, and emits a naming event for each.
 fn put_synced_instances(
     pending: &mut PendingChanges,
     copies: Vec<(ServiceKey, Endpoint, Option<Registered>)>,

@@ -299,8 +299,8 @@ impl State {
                 ..ServiceMetadata::default()
             },
         };
-        // The service row records the index of the newest change to any part of the service. A sweep compares this
-        // index and skips services that have changed.
+        // The service row records the index of the newest change to any part of the service. The cleanup of
+        // unused settings compares this index and skips services that have changed.
         write_service(pending, service.clone(), settings, index)?;
         let key = rows::cluster_key(&service, &cluster);
         pending.write(rows::CLUSTERS, key, Some(rows::encode_cluster(&value)))?;
@@ -369,7 +369,7 @@ impl State {
                 continue;
             };
             if set.awaits_instances {
-                // The row gets a new index, so a retry of this command does not remove it.
+                // The service row gets a new log index, so a retry of this command does not remove it.
                 set.awaits_instances = false;
                 write_service(pending, service, set, index)?;
             } else if !self.has_instances(pending, &service)? {

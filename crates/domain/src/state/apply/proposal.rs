@@ -31,7 +31,7 @@ pub(super) enum Approval {
 }
 
 impl Rules {
-    /// Whether a command would change an object that a rule protects.
+    /// Whether a command would change an object that an approval rule protects.
     pub fn command_requires_approval(&self, command: &Command) -> bool {
         match command {
             Command::ConfigPut(publish) => self.required_approvals(&publish.key) > 0,
@@ -69,7 +69,8 @@ impl State {
             return Approval::Missing;
         };
         let is_emergency = match author.author_type {
-            // Changes synced from a remote registry bypass the rules, because that registry enforces its own.
+            // Changes synced from a remote registry bypass the approval rules, because that registry enforces
+            // its own.
             AuthorType::SyncWorker => return Approval::NotRequired,
             AuthorType::Program => false,
             AuthorType::Person => {
@@ -212,8 +213,8 @@ impl State {
             proposal.phase == ProposalStatus::Open,
         );
         let has_texts = !configs.is_empty();
-        // Save the scheduled changes, on which later proposals are based. A revision requires only read
-        // permission, so it must not affect those proposals.
+        // Save the scheduled changes, on which later proposals are based. Revising a proposal requires only
+        // read permission, so it must not affect those proposals.
         let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
@@ -577,7 +578,8 @@ fn apply_proposal_edit(
     Ok(())
 }
 
-/// Annotates a step with the publish time and publisher, and with the reason, proposer and approvers of the proposal.
+/// Annotates a batch step with the publish time and publisher, and with the reason, proposer and approvers of
+/// the proposal.
 fn annotate_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     let authorship = step.authorship_mut();
     authorship.now_ms = who.now_ms;

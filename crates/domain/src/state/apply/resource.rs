@@ -12,8 +12,8 @@ use crate::state::outcome::Outcome;
 use crate::state::rows::resource as rows;
 
 impl State {
-    /// Stores a resource, unless it has changed since the proposer read it. The proposer enforces the rules for
-    /// changes; see [`crate::ai::resource`].
+    /// Stores a prompt or skill, unless it has changed since the proposer read it. The proposer enforces the
+    /// rules for changes; see [`crate::ai::resource`].
     pub(super) fn put_resource(
         &self,
         pending: &mut PendingChanges,
@@ -36,8 +36,8 @@ impl State {
             revision: index.0,
             ..resource
         });
-        // Contents are not read during apply, and the resource contains their MD5s. So they bypass the cache and the
-        // digest, which would read all of them on every start.
+        // Contents are not read during apply, and the metadata row of the prompt or skill contains their
+        // MD5s. So they bypass the cache and the digest, which would read all of them on every start.
         if after.is_none() {
             for stored in before.iter().flat_map(|before| &before.versions) {
                 pending.batch.delete(

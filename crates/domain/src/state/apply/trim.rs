@@ -5,8 +5,8 @@ use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
 use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_sole_voter, rows};
 
-/// The key at which the next trim starts scanning the history days table. Without this cursor, each trim
-/// would scan the tombstones of all earlier trims.
+/// The key at which the next trim starts scanning the by-day index of the config history. Without this
+/// cursor, each trim would scan the tombstones of all earlier trims.
 #[derive(Debug, Default)]
 pub(in crate::state) struct TrimCursor(Vec<u8>);
 
@@ -65,7 +65,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let end_day = epoch_day(before_ms);
         let steps_max = rows_max.min(TRIM_ROWS_MAX);
-        // A day without rows counts as a step as well, so that the work stays bounded.
+        // A day without history rows also counts towards the per-command work limit.
         let (mut rows, mut steps, mut more) = (0, 0, false);
         let (from, end) = (self.trim_from.0.clone(), end_day.to_be_bytes());
         for day_row in self.tables.view().scan_range(rows::HISTORY_DAYS, &from..&end) {
@@ -138,7 +138,7 @@ impl State {
         let row = self
             .tables
             .get(rows::HISTORY, &rows::history_key(key, sequence))?;
-        // A damaged row that an operator has discarded counts as the oldest.
+        // A damaged row that an operator has discarded is treated as the oldest history row.
         let position = row.map(rows::read_history_position).transpose()?;
         Ok(position.unwrap_or(RetainedRow { id: 0, day: 0 }))
     }

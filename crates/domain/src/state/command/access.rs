@@ -159,7 +159,7 @@ pub(in crate::state) fn account_from_wire(
 
 fn external_login_from_wire(login: wire::CompanyLogin) -> Result<ExternalLogin, CommandError> {
     if login.roles.len() > MAPPED_ROLES_MAX {
-        return Err(CommandError::Malformed("too many roles in a login"));
+        return Err(CommandError::Malformed("too many roles in an SSO or LDAP login"));
     }
     let roles = login
         .roles

@@ -1,4 +1,4 @@
-//! Log encoding of changes to the sync task and its records.
+//! Log encoding of changes to the registry sync task and its per-object sync state.
 
 use bytes::Bytes;
 use proto::command as wire;
@@ -50,14 +50,14 @@ fn convert_batch<W, T>(
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too many sync items in a batch"));
+        return Err(CommandError::Malformed("too many items in a registry sync command"));
     }
     list.into_iter().map(one).collect()
 }
 
 fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
     if text.len() > SYNC_STRING_BYTES_MAX {
-        return Err(CommandError::Malformed("a sync field is too long"));
+        return Err(CommandError::Malformed("a string in a registry sync command is too long"));
     }
     Ok(text.into())
 }
@@ -144,7 +144,7 @@ fn sync_entry_to_wire((about, note): &(SyncKey, Option<SyncRecord>)) -> wire::Fo
 }
 
 fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncRecord>), CommandError> {
-    let missing = CommandError::Malformed("the sync record key is missing");
+    let missing = CommandError::Malformed("an item in a registry sync command has no key");
     let about = match note.about.ok_or(missing)? {
         About::Config(key) => SyncKey::Config(key_from_wire(Some(key))?),
         About::Persistent(place) => {
@@ -208,7 +208,7 @@ fn synced_instance_from_wire(
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
     let place = copy
         .place
-        .ok_or(CommandError::Malformed("the key of a synced instance is missing"))?;
+        .ok_or(CommandError::Malformed("the key of a mirrored instance is missing"))?;
     let (service, endpoint) = instance_key_from_wire(place)?;
     let copy = copy.instance.map(|instance| instance_from_wire(Some(instance)));
     Ok((service, endpoint, copy.transpose()?))

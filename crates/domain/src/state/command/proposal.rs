@@ -30,7 +30,7 @@ impl From<Edit> for ProposalEdit {
 }
 
 impl ProposalEdit {
-    /// Returns the targets of the proposed changes.
+    /// Returns which configs, prompt or skill the proposal changes.
     pub fn proposed_changes(&self) -> Vec<ProposedChange> {
         match &self.resource {
             Some(put) => vec![ProposedChange::from_ai_resource_write(put)],

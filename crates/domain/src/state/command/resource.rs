@@ -28,7 +28,7 @@ pub(in crate::state) fn to_wire(put: &AiResourceWrite) -> wire::ResourcePut {
 
 pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<AiResourceWrite, CommandError> {
     if put.contents.len() > VERSIONS_MAX {
-        return Err(CommandError::Malformed("too many content items in a resource"));
+        return Err(CommandError::Malformed("too many version contents in a prompt or skill update"));
     }
     let contents = put.contents.into_iter();
     let contents = contents.map(|one| Ok((name_from_wire(one.version)?, one.content)));
@@ -80,7 +80,7 @@ pub(in crate::state) fn resource_to_wire(resource: &Resource) -> wire::Resource 
 
 pub(in crate::state) fn resource_from_wire(resource: wire::Resource) -> Result<Resource, CommandError> {
     if resource.versions.len() > VERSIONS_MAX {
-        return Err(CommandError::Malformed("too many versions of a resource"));
+        return Err(CommandError::Malformed("too many versions of a prompt or skill"));
     }
     let labels = resource.labels.into_iter();
     let versions = resource.versions.into_iter();

@@ -103,7 +103,7 @@ fn extreme_counters_and_watermarks_are_harmless() {
 }
 
 #[test]
-fn only_later_run_of_member_opens_session() {
+fn only_member_with_higher_boot_number_opens_session() {
     let mut sessions = sessions_with_open_session();
     sessions.record_outcome(operation(1, 5, 1, 9), OUTCOME);
     let present = sessions.clone();
@@ -161,7 +161,7 @@ fn changes_include_every_dirty_row() {
         changes.blocks,
         BTreeSet::from([(NodeId(1), 0), (NodeId(1), 1), (NodeId(1), 3)])
     );
-    // The watermark removes the first block and leaves all others complete.
+    // Raising the low watermark discards the first block of command outcomes and leaves all others complete.
     assert_eq!(
         sessions.check_duplicate(operation(1, 5, 1, 201), 3),
         DedupResult::Fresh

@@ -9,22 +9,22 @@ use crate::kinds::Action;
 use crate::state::audit::{AuditRowRange, Record};
 use crate::state::rows;
 
-/// Number of rows that are read in one scan.
+/// Number of audit rows that are read in one scan.
 const ROWS_PER_SCAN: u64 = 512;
 
 /// A contiguous range of audit rows, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuditRows {
-    /// The rows with their numbers, which ascend without gaps.
+    /// The audit rows with their IDs, which ascend without gaps.
     pub rows: Vec<(u64, Record)>,
-    /// Number of the oldest existing row.
+    /// ID of the oldest audit row.
     pub oldest: u64,
-    /// Number that the next row will get.
+    /// ID that the next audit row will get.
     pub next: u64,
 }
 
 impl Reader {
-    /// Returns at most `rows_max` audit rows starting at number `from`, oldest first.
+    /// Returns at most `rows_max` audit rows starting at the ID `from`, oldest first.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -37,8 +37,8 @@ impl Reader {
         self.check_not_reloading(AuditRows { rows, oldest, next })
     }
 
-    /// Calls `found` with the number and record of each audit row, newest first, until it returns `Break`. With
-    /// `below`, begins at the row before that number.
+    /// Calls `found` with the ID and record of each audit row, newest first, until it returns `Break`. With
+    /// `below`, begins at the row before that ID.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -50,7 +50,7 @@ impl Reader {
         let tables = self.tables()?;
         let head = read_audit_row_range(&tables)?;
         let mut end = below.unwrap_or(head.next).min(head.next);
-        // A scan reads each block once, whereas a lookup per row would read it many times.
+        // A scan reads each block once, whereas a lookup per audit row would read it many times.
         while end > head.oldest {
             let start = end.saturating_sub(ROWS_PER_SCAN).max(head.oldest);
             let keys = (rows::audit::key(start), rows::audit::key(end));

@@ -1,4 +1,4 @@
-//! Reads the sync task and its records.
+//! Reads the registry sync task and its per-object sync state.
 
 use super::{ReadError, Reader};
 use crate::follow::{SyncKey, SyncProgressJson, SyncRecord, SyncTask};
@@ -6,7 +6,7 @@ use crate::model::ConfigKey;
 use crate::state::rows::follow as rows;
 
 impl Reader {
-    /// Returns the sync task and its progress report.
+    /// Returns the registry sync task and its progress report.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -20,7 +20,7 @@ impl Reader {
         self.view.load().store.keys_with_gray_versions()
     }
 
-    /// Returns the sync record for one key.
+    /// Returns the sync state record for one key.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -31,7 +31,7 @@ impl Reader {
         self.check_not_reloading(row.map(rows::read_sync_record).transpose()?)
     }
 
-    /// Calls `found` for each sync record.
+    /// Calls `found` for each sync state record.
     ///
     /// # Errors
     /// See [`ReadError`]; `found` may already have been called for some records.

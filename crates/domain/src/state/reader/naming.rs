@@ -137,7 +137,8 @@ impl Reader {
         self.check_not_reloading(found)
     }
 
-    /// Services that have settings, each with the log index of its newest change, and whether it awaits instances.
+    /// Services that have settings, each with the log index of its newest change, and whether it was imported
+    /// and has had no instance yet.
     ///
     /// # Errors
     /// See [`ReadError`].

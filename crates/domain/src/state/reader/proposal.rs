@@ -140,7 +140,7 @@ impl Reader {
         PublishedVersion::from_stored_versions(&StoredConfigVersions { formal, grays }, &proposed.gray_name)
     }
 
-    /// Whether the base of a change has been modified, or will never be published.
+    /// Whether the version that a proposed change is based on has been modified, or will never be published.
     fn is_outdated(
         &self,
         proposal: &Proposal,
@@ -159,7 +159,8 @@ impl Reader {
             && !self.predecessor_changes(proposal, one, timed).any(is_awaited))
     }
 
-    /// Returns the earlier scheduled changes that a change builds on, with their proposal numbers, earliest first.
+    /// Returns the earlier scheduled changes that a change builds on, with their proposal IDs, earliest
+    /// first.
     fn predecessor_changes<'a>(
         &self,
         proposal: &'a Proposal,

@@ -10,7 +10,7 @@ impl Reader {
     /// Calls `found` for each prompt and skill, without their contents.
     ///
     /// # Errors
-    /// See [`ReadError`]; `found` may have been called for some before.
+    /// See [`ReadError`]; `found` may have been called for some of them already.
     pub fn for_each_resource(&self, mut found: impl FnMut(Key, Resource)) -> Result<(), ReadError> {
         for row in self.tables()?.scan(rows::AI_RESOURCES, &[]) {
             let (key, row) = row?;

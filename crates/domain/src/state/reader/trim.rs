@@ -11,7 +11,7 @@ use crate::state::{RetainedRow, rows};
 /// The oldest rows of the history, in the order in which a trim removes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OldestHistory {
-    /// Number of rows.
+    /// Number of selected history rows.
     pub rows: u64,
     /// End of the day of the newest row, as Unix time in milliseconds.
     pub before_ms: i64,
@@ -78,7 +78,7 @@ impl Reader {
                 all_bytes += row.map(|(key, value)| (key.len() + value.len()) as u64)?;
             }
         }
-        // The tables are compressed, so a row frees less than its size.
+        // The tables are compressed, so a history row frees less than its size.
         let shrunk = (all_bytes as f64 / self.stored_bytes().max(1) as f64).max(1.0);
         let (mut left, mut rows) = ((bytes as f64 * shrunk) as u64, 0);
         for (day, (day_rows, day_bytes)) in days {

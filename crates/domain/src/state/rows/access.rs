@@ -16,7 +16,7 @@ use crate::state::command::{account_from_wire, account_to_wire};
 
 pub(in crate::state) use crate::kinds::tables::{AUTH_SETTINGS, PERMISSIONS, ROLES, TOKENS, USERS};
 
-/// All tables of this module.
+/// The tables that store users, roles, permissions, API tokens and authentication settings.
 pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, AUTH_SETTINGS, TOKENS];
 
 const INITIALIZED_KEY: &str = "begun";
@@ -24,7 +24,7 @@ const CLUSTER_SECRET_KEY: &str = "secret";
 /// Token signing secrets other than the cluster secret. Since feature level 3.
 const OTHER_SECRETS_KEY: &str = "secrets";
 const AUTH_REQUIRED_KEY: &str = "logins";
-/// Key of the access revision. Since feature level 5.
+/// Key of the row with the log index of the last user or permission change. Since feature level 5.
 const ACCESS_REVISION_KEY: &str = "revision";
 
 /// Table, key and new value of the row affected by a change; `None` to remove the row.

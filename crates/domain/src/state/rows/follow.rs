@@ -1,4 +1,4 @@
-//! Rows of the sync task and its records.
+//! Rows of the registry sync task and its per-object sync state.
 
 use bytes::{BufMut, Bytes};
 use prost::Message;
@@ -13,13 +13,13 @@ use crate::state::command::{sync_record_from_wire, sync_record_to_wire, task_fro
 
 pub(in crate::state) use crate::kinds::tables::{SYNC_RECORDS, SYNC_TASK, SYNCED_INSTANCES};
 
-/// All tables of this module.
+/// The tables that store the state of a sync with a remote registry.
 pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, SYNCED_INSTANCES];
 
 const TASK_TABLE_NAME: &str = "synced registry";
 const RECORDS_TABLE_NAME: &str = "sync records";
 
-/// Key prefix bytes of sync records.
+/// Key prefix bytes of sync state records.
 const CONFIG_KEY_PREFIX: u8 = b'c';
 const PERSISTENT_INSTANCE_KEY_PREFIX: u8 = b'p';
 const REMOTE_COPY_KEY_PREFIX: u8 = b'm';
@@ -37,12 +37,12 @@ pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, SyncProgressJ
     let row = wire::FollowTaskRow::decode(row).map_err(row_error(TASK_TABLE_NAME))?;
     let task = row
         .task
-        .ok_or_else(|| row_error(TASK_TABLE_NAME)("the sync task is missing"))?;
+        .ok_or_else(|| row_error(TASK_TABLE_NAME)("the row contains no registry sync task"))?;
     let task = task_from_wire(task).map_err(row_error(TASK_TABLE_NAME))?;
     Ok((task, row.report.into()))
 }
 
-/// Strips the password, and any credentials in the address, from the task row.
+/// Strips the password, and any credentials in the address, from the registry sync task row.
 pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     let (mut followed, report) = read_task(row)?;
     followed.password = Box::default();
@@ -50,8 +50,8 @@ pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     Ok(encode_task(&followed, &report))
 }
 
-/// Returns the task row for a restored cluster. The sync is paused until an operator resumes it, because the original
-/// cluster may still be syncing.
+/// Returns the registry sync task row for a restored cluster. The sync is paused until an operator resumes
+/// it, because the original cluster may still be syncing.
 pub(in crate::state) fn pause_task_for_restore(row: &Bytes) -> Bytes {
     match read_task(row.clone()) {
         Ok((mut followed, report)) => {
@@ -111,7 +111,7 @@ pub(in crate::state) fn read_sync_record(row: Bytes) -> Result<SyncRecord, RowEr
     sync_record_from_wire(row.memory.unwrap_or_default()).map_err(row_error(RECORDS_TABLE_NAME))
 }
 
-/// Key of the single row that stores the sync task.
+/// Key of the single row that stores the registry sync task.
 pub(in crate::state) fn task_key() -> Vec<u8> {
     SINGLETON_KEY.to_vec()
 }

@@ -16,7 +16,7 @@ use crate::state::command::{
 
 pub(in crate::state) use crate::kinds::tables::{CLUSTERS, INSTANCES, OVERRIDES, SERVICES, SWITCHES};
 
-/// All tables of this module.
+/// The tables that store replicated service discovery data.
 pub(in crate::state) const TABLES: [Table; 5] = [SERVICES, CLUSTERS, INSTANCES, OVERRIDES, SWITCHES];
 
 const SERVICES_TABLE_NAME: &str = "naming services";

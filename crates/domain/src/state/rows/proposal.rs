@@ -15,7 +15,7 @@ pub(in crate::state) use crate::kinds::tables::{
     APPROVAL_RULES, CREDENTIAL_INDEXES, PROPOSAL_CONTENTS, PROPOSALS,
 };
 
-/// All tables of this module.
+/// The tables that store proposals and the data for approving them.
 pub(in crate::state) const TABLES: [Table; 4] =
     [PROPOSALS, PROPOSAL_CONTENTS, APPROVAL_RULES, CREDENTIAL_INDEXES];
 
@@ -38,7 +38,8 @@ pub(in crate::state) fn encode_contents(steps: &[Step], resource: Option<&AiReso
     let Some(put) = resource else {
         return batch_to_wire(steps).encode_to_vec().into();
     };
-    // A `ConfigBatch` has no field with this number, so the row reads as a batch without steps.
+    // A `ConfigBatch` has no protobuf field with the tag of `resource`, so the row reads as a batch without
+    // steps.
     let row = wire::ProposalEdit {
         resource: Some(put_to_wire(put)),
         ..wire::ProposalEdit::default()

@@ -135,7 +135,7 @@ fn instance_audit_row_describes_change() {
 
 /// These commands do not contain their audit targets, which must be looked up in the state.
 #[test]
-fn rows_name_webhooks_and_synced_registry() {
+fn audit_rows_identify_webhook_and_remote_registry() {
     let (mut node, mut log) = Node::with_session();
     let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let set = |value: &str| {

@@ -34,7 +34,7 @@ fn backups_include_token_secret_since_level_3() {
     }
 }
 
-/// Version 0.3 stored the address of a synced registry verbatim, including in change reasons.
+/// rnacos 0.3 stored the address of a synced registry verbatim, including in change reasons.
 #[test]
 fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
     const URL: &str = "http://ann:in-the-url@main:8848";

@@ -1,10 +1,10 @@
-//! Tests with a corrupted block in the history heads table.
+//! Tests with a corrupt block in the table that stores the row range of each config history.
 
 use std::fs;
 
 use super::*;
 
-/// Enough configs for their heads to fill several blocks.
+/// Enough configs for their history row ranges to fill several blocks.
 const CONFIG_COUNT: usize = 2_000;
 
 const DAY_MS: i64 = 86_400_000;
@@ -42,8 +42,8 @@ fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     (node, log)
 }
 
-/// Flips a bit in the middle of the history heads table. Some of its keys are stored in full and start with
-/// the table ID.
+/// Flips a bit in the middle of the history row ranges table. Some of its keys are stored in full and start
+/// with the table ID.
 fn damage_heads(node: &Node) {
     let any = key("x");
     let start = [
@@ -67,7 +67,7 @@ fn damage_heads(node: &Node) {
 }
 
 #[test]
-fn sole_voter_rebuilds_corrupted_heads() {
+fn sole_voter_rebuilds_corrupt_history_ranges() {
     let [intact, damaged] = [false, true].map(|is_damaged| {
         let (mut node, mut log) = node_with_histories(&[1]);
         if is_damaged {
@@ -78,7 +78,8 @@ fn sole_voter_rebuilds_corrupted_heads() {
             node.reader().config_count(),
             CONFIG_COUNT - CONFIG_COUNT.div_ceil(3)
         );
-        // Publish on an earlier day, so that the day of each head matters.
+        // Publish on an earlier day, so that the result depends on the day stored with each history's row
+        // range.
         publish_all(&mut node, &mut log, 0);
         let scan = |table| node.state().tables().scan(table, &[]);
         let rows = scan(rows::HISTORY).chain(scan(rows::HISTORY_DAYS));
@@ -88,7 +89,7 @@ fn sole_voter_rebuilds_corrupted_heads() {
 }
 
 #[test]
-fn cluster_member_fails_to_load_corrupted_heads() {
+fn cluster_member_fails_to_load_corrupt_history_ranges() {
     let (mut node, _log) = node_with_histories(&[1, 2, 3]);
     damage_heads(&node);
     assert!(matches!(node.state_mut().reload(), Err(OpenError::Storage(_))));

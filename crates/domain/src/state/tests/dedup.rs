@@ -77,7 +77,7 @@ fn restarted_node_is_not_deduplicated_against_previous_run() {
     );
     assert!(matches!(before, Outcome::ConfigInserted(_)));
     let mut node = node.restart(&log);
-    // Operations of a session that is not open are not applied.
+    // Operations of a deduplication session that is not open are not applied.
     assert_eq!(
         apply(
             &mut node,
@@ -236,8 +236,8 @@ fn member_removal_closes_session_permanently() {
     assert_eq!(outcomes[0], Outcome::SessionOpened);
     assert_eq!(outcomes[2..], [Outcome::Unknown; 3]);
     assert_eq!(content(&node), b"mine");
-    // After the node was added again, it opens a session with a higher start counter (`boot`). The closed session stays
-    // closed.
+    // After the node was added again, it opens a deduplication session with a higher start counter (`boot`).
+    // The closed session stays closed.
     let mut node = node.restart(&log);
     let entries = [
         configure(&mut log, &[1, 2]),

@@ -62,10 +62,10 @@ fn tables_and_outcomes_are_independent_of_batching() {
     }
 }
 
-/// The history heads in memory equal those in the tables after any sequence of changes, and a key without a history
-/// never gets a head.
+/// The history row ranges in memory equal those in the tables after any sequence of changes, and a key
+/// without a history never gets a range.
 #[test]
-fn cached_heads_match_tables() {
+fn cached_history_ranges_match_tables() {
     let mut orphans_seen = 0;
     for seed in 0..SEEDS {
         let (node, _, _) = apply_in_random_ranges(seed, seed, 9, (seed % 3 == 0).then_some(5));
@@ -95,7 +95,7 @@ fn cached_heads_match_tables() {
 }
 
 #[test]
-fn restart_after_any_range_preserves_state() {
+fn restart_after_any_apply_batch_preserves_state() {
     for seed in 0..3 {
         let (one, applied, events) = apply_in_random_ranges(seed, seed, 20, None);
         let (other, other_applied, other_events) = apply_in_random_ranges(seed, seed, 20, Some(4));

@@ -152,7 +152,7 @@ fn each_config_keeps_its_newest_rows() {
         );
     }
     assert_eq!(history_contents(&node), ["18", "17", "16", "15", "14"]);
-    // A lower limit takes effect with the next publish; a limit of 0 keeps no rows.
+    // A lower limit takes effect with the next publish; a limit of 0 keeps no history rows.
     let _outcome = run_command(&mut node, &mut log, put_with_history_limit("20", 20, 2));
     assert_eq!(history_contents(&node), ["19", "18"]);
     let _outcome = run_command(&mut node, &mut log, put_with_history_limit("21", 21, 0));
@@ -200,7 +200,7 @@ fn rows_expire_by_day_in_bounded_steps() {
             other => panic!("{other:?}"),
         }
     }
-    // The trim removes days 0 to 2 of both configs. The cutoff is within day 3, whose rows are kept.
+    // The trim removes days 0 to 2 of both configs. The cutoff is within day 3, whose history rows are kept.
     assert_eq!(trimmed, 6);
     assert_eq!(history_contents(&node), ["4", "3", "2"]);
     assert!(
@@ -307,7 +307,7 @@ fn new_config_imports_history_from_another_registry() {
         (oldest[0].at_ms, &*oldest[0].user, &*oldest[0].ip),
         (5, "ann", "10.0.0.7")
     );
-    // The age of the rows counts from the import, not from the original changes.
+    // The age of the history rows counts from the import, not from the original changes.
     let _trimmed = trim_history(&mut node, &mut log, 40 * DAY_MS, 100);
     assert_eq!(found(&node).len(), 4);
     let _trimmed = trim_history(&mut node, &mut log, 41 * DAY_MS, 100);
@@ -329,7 +329,7 @@ fn history_trim_finds_rows_written_behind_cursor() {
 }
 
 #[test]
-fn oldest_history_selects_only_requested_size() {
+fn history_trim_estimate_covers_only_requested_bytes() {
     let (mut node, mut log) = Node::with_session();
     let mut rng = super::support::Random(7);
     for day in 0..6 {

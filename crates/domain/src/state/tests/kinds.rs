@@ -1,4 +1,5 @@
-//! Tests of behavior driven by the catalog of kinds: conditional document writes, audit rows, and a full disk.
+//! Tests of behavior driven by the catalog of object kinds: conditional document writes, audit rows, and a
+//! full disk.
 
 use super::run_command;
 use super::support::{Log, Node, publish_command};
@@ -61,7 +62,7 @@ fn document_write_requires_expected_md5() {
 }
 
 #[test]
-fn level_3_documents_are_unconditional_and_keep_rows() {
+fn level_3_settings_writes_skip_cas_and_never_delete_rows() {
     let (mut node, mut log) = node_at_feature_level(3);
     let rejected = run_command(
         &mut node,

@@ -1,4 +1,4 @@
-//! Random commands of feature level 2, and commands that need a later one.
+//! Generates random commands of feature level 2, and some that require a higher level.
 
 use raft::{Entry, EntryKind};
 
@@ -139,7 +139,7 @@ fn random_lock_edit(random: &mut Random, index: u64) -> lock::LockEdit {
     }
 }
 
-/// Generates a gray version with attributes that are stored only since level 3.
+/// Generates a gray version with attributes that are stored only since feature level 3.
 fn gray_version_by_label(random: &mut Random) -> Publish {
     // Level 2 servers propose the last rule kind without supporting it, and reject it during apply.
     let kinds = [

@@ -1,4 +1,5 @@
-//! Feature level 5: commands carry the access revision, and retention follows the write order.
+//! Tests of feature level 5: commands authorized with stale permissions are rejected, and history expires in
+//! write order.
 
 use raft::EntryKind;
 

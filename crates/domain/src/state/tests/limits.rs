@@ -1,6 +1,6 @@
-//! Limits on which the results of commands depend. All nodes, including those of older versions, must use the same
-//! values, so they are part of the log format. A value below may only change with a new feature level, and entries of
-//! the old level must keep the old limit.
+//! Limits on which the results of commands depend. All nodes, including those of older versions, must use the
+//! same values, so they are part of the Raft log format. A value below may only change with a new feature
+//! level, and entries of the old level must keep the old limit.
 
 use bytes::Bytes;
 
@@ -100,7 +100,8 @@ pub(super) fn boundary_cases() -> Vec<(Command, ExpectedOutcome)> {
     commands
 }
 
-/// A day with more rows than one command removes, and a config whose history limit was lowered.
+/// Boundary cases for history trimming: more rows on one day than a command removes, and a lowered history
+/// limit.
 fn history_cases() -> Vec<(Command, ExpectedOutcome)> {
     let publish = |data_id: &str, number: u32, history_max: u32| {
         let authorship = Authorship {

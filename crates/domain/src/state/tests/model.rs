@@ -295,7 +295,7 @@ fn assert_history_matches_model(node: &Node, model: &Model, seed: u64) {
     }
 }
 
-/// Trims until nothing is due, and compares the number of removed rows.
+/// Trims all expired history, and compares the number of removed rows with the model.
 fn trim_history(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed: u64) {
     let mut trimmed = 0;
     loop {

@@ -536,7 +536,7 @@ fn events_are_emitted_once_per_change_in_log_order() {
 }
 
 #[test]
-fn sweep_keeps_concurrently_changed_service() {
+fn settings_cleanup_keeps_concurrently_changed_service() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),

@@ -11,7 +11,8 @@ use crate::model::{Md5, NamespaceId};
 use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
 use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit};
 
-/// Users with the role `dev`, which may write everything in the default namespace. `eve` may act in emergencies.
+/// Users with the role `dev`, which may write everything in the default namespace. `eve` may bypass approvals
+/// in an emergency.
 const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 
 pub(super) fn run_as_author(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
@@ -124,7 +125,7 @@ pub(super) fn current_content(node: &Node) -> String {
     String::from_utf8(entry.content.to_vec()).expect("a text")
 }
 
-/// Returns every command that changes what clients read from `a`, or changes the rule itself.
+/// Returns every command that changes what clients read from `a`, or changes the approval rule itself.
 fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
     let gray = |version| Publish {
         version,
@@ -169,7 +170,7 @@ fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
 }
 
 #[test]
-fn only_emergency_bypasses_rule() {
+fn only_emergency_change_bypasses_approval_rule() {
     let (mut node, mut log) = node_with_rule();
     let emergency = |author: Author| Author {
         emergency: "fire".to_owned(),

@@ -123,14 +123,15 @@ fn emergency_author() -> Author {
 }
 
 #[test]
-fn recreated_account_inherits_nothing() {
+fn recreated_account_inherits_no_approvals_or_authorship() {
     for (level, counts) in [(3, (1, 1)), (4, (2, 0))] {
         let mut cluster = Cluster::with_feature_level(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         cluster.recreate_user("ann");
         cluster.recreate_user("bob");
         assert_eq!(approval_counts(&cluster.0, id), counts);
-        // The same applies to this proposal once the level is raised.
+        // Once the feature level is raised, a recreated account inherits no rights to this older proposal
+        // either.
         let _raised = run_command(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
         assert_eq!(approval_counts(&cluster.0, id), (2, 0));
         let reader = cluster.0.reader();
@@ -303,7 +304,7 @@ fn later_schedule_does_not_publish_withdrawn_content() {
 }
 
 #[test]
-fn external_roles_expire_after_30_days_or_on_departure() {
+fn external_roles_expire_after_30_days_or_on_deactivation() {
     let account = Account {
         source: "ldap".into(),
         id: "7".into(),
@@ -481,7 +482,7 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
 }
 
 #[test]
-fn cleanup_closes_outdated_and_drops_ended_contents_after_30_days() {
+fn cleanup_closes_outdated_proposals_and_drops_old_content() {
     let mut cluster = Cluster::with_feature_level(4);
     let [published, outdated] =
         ["two", "three"].map(|text| cluster.approved_proposal("ann", publish(text), None));

@@ -16,7 +16,7 @@ fn prompt(name: &str) -> Key {
     }
 }
 
-/// A change that adds a version to a resource.
+/// A change that adds a version to a prompt or skill.
 fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> AiResourceWrite {
     let content = Content {
         bytes: Bytes::from_static(text.as_bytes()),

@@ -120,7 +120,7 @@ impl Log {
         entry
     }
 
-    /// The next command of the session.
+    /// Appends a command with the next operation ID of the session.
     pub(super) fn command(&mut self, command: Command) -> Entry {
         self.session.counter += 1;
         self.command_with_operation_id(command, self.session, self.low_watermark)
@@ -438,7 +438,6 @@ impl Random {
         self.random_index(n) == 0
     }
 
-    /// Returns a random word from the list.
     pub(super) fn pick_word(&mut self, from: &[&'static str]) -> &'static str {
         from[self.random_index(from.len() as u64) as usize]
     }

@@ -199,7 +199,7 @@ pub(super) fn random_entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entr
     (0..count).map(|_| workload.entry(log, &mut sessions)).collect()
 }
 
-/// Applies random commands of the log's own session in one range.
+/// Applies random commands from the test log's session in one batch.
 pub(super) fn apply_random_commands(node: &mut Node, log: &mut Log, seed: u64, count: usize) {
     let mut workload = Workload::new(seed);
     let entries: Vec<Entry> = (0..count)

@@ -52,7 +52,7 @@ enum MappingKey<'a> {
     Escaped(Style, &'a [char]),
 }
 
-/// An open mapping.
+/// A YAML mapping whose end has not been reached yet.
 #[derive(Debug, Default)]
 struct Mapping<'a> {
     keys: HashSet<MappingKey<'a>>,

@@ -185,7 +185,6 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// The characters of a token.
     pub(super) fn span_chars(&self, span: Span) -> &'a [char] {
         self.chars.get(span.begin..span.end).unwrap_or_default()
     }
@@ -869,7 +868,6 @@ impl<'a> Scanner<'a> {
         self.tokens.push_back((token, self.position));
     }
 
-    /// Adds a token of one character.
     fn push_single_char_token(&mut self, token: Token) {
         self.push(token);
         self.advance_chars(1);

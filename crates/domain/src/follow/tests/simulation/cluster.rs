@@ -1,4 +1,4 @@
-//! Simulates one service of this cluster, and a sync worker that executes the plans.
+//! Simulates one service of this cluster, and a registry sync worker that executes the planned sync actions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_synced_i
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
     pub(super) sides: LocalInstances,
-    /// The sync records in the replicated state.
+    /// The replicated sync state of each instance.
     pub(super) records: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
     pub(super) sync_state: ServiceSyncState,
     removals: RemovalGuard<(Option<Side>, Endpoint)>,
@@ -51,7 +51,7 @@ impl Cluster {
         *set = set.with_patch(patch);
     }
 
-    /// Fails over to another node, which has only the sync records.
+    /// Fails over to another node, which has only the sync state records.
     pub(super) fn fail_over(&mut self) {
         (self.sync_state, self.removals) = Default::default();
         for (endpoint, (target, note)) in &self.records {
@@ -74,7 +74,7 @@ impl Cluster {
         }
     }
 
-    /// Compares both sides once. `is_lost` decides for each request whether it is dropped.
+    /// Compares both registries once. `is_lost` decides for each request whether it is dropped.
     pub(super) fn compare(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
         let now_ms = nacos.now_ms;
         let plan = self.sync_state.compare(ServiceSyncSnapshot {
@@ -93,7 +93,7 @@ impl Cluster {
             .map(|(at, effect)| ((None, at), effect));
         let removed = plan.removed.into_iter();
         let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
-        // Assume that other services have 1,000 instances, which count towards the removal limits.
+        // Assume that other services have 1,000 instances, which count towards the mass-removal safeguards.
         let judged = self
             .removals
             .decide_removals(now_ms, gone.chain(removed).collect(), 1_000, Some(0));

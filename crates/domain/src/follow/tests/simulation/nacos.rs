@@ -7,14 +7,14 @@ use crate::follow::{InstanceOrigin, Registered, RemoteInstance, RemoteService};
 use crate::model::Endpoint;
 use crate::naming::{Instance, InstanceOverride};
 
-/// The metadata key that marks an instance registered by the sync worker.
+/// The metadata key that marks an instance registered by the registry sync worker.
 pub(super) const COPY_MARKER_KEY: &str = "mark";
 /// Delay until a change appears in lists, in milliseconds.
 const LIST_DELAY_MS: u64 = 500;
 /// Heartbeat timeout after which instances of HTTP clients are removed, in milliseconds.
 const HEARTBEAT_TIMEOUT_MS: u64 = 30_000;
-/// An edit expires this many milliseconds after a deregistration at its address, unless a client registers that
-/// address.
+/// An operator's instance override expires this many milliseconds after a deregistration at its address,
+/// unless a client registers that address.
 const EDIT_EXPIRY_MS: u64 = 62_000;
 
 /// The client that registered an instance.
@@ -28,7 +28,7 @@ pub(super) enum Client {
 #[derive(Clone, Debug)]
 pub(super) struct Record {
     instance: Arc<Instance>,
-    /// Whether the sync worker wrote the record.
+    /// Whether the registry sync worker wrote the record.
     pub(super) is_copy: bool,
     registered_ms: u64,
     last_heartbeat_ms: u64,
@@ -130,7 +130,7 @@ impl Nacos {
         self.schedule_list_refresh();
     }
 
-    /// Edits and persistent instances survive a restart.
+    /// Operator overrides and persistent instances survive a restart.
     pub(super) fn restart(&mut self) {
         self.records
             .retain(|(_, client), _| *client == Client::Persistent);
@@ -146,7 +146,7 @@ impl Nacos {
         for (endpoint, client) in expired.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.deregister(&endpoint, client);
         }
-        // An expired edit becomes visible with the next change.
+        // The expiry of an operator override becomes visible with the next change of the service.
         self.edits
             .retain(|_, (_, ends_ms)| ends_ms.is_none_or(|ms| now_ms < ms));
         if self.next_refresh_ms.take_if(|ms| *ms <= now_ms).is_some() {
@@ -173,13 +173,14 @@ impl Nacos {
         since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
     }
 
-    /// Returns an instance as the console and consumers see it, including its marker.
+    /// Returns an instance as the console and consumers see it, including the metadata key that marks
+    /// mirrored instances.
     pub(super) fn visible_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let found = self.shown.iter().find(|(at, ..)| at == endpoint);
         found.map(|(.., instance)| Arc::clone(instance))
     }
 
-    /// Lists the service as the sync worker reads it.
+    /// Lists the service as the registry sync worker reads it.
     pub(super) fn list(&self, contact: u64) -> RemoteService {
         let mut there = RemoteService {
             session_id: Some(contact),
