@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// An address with fewer connections than this may use the 10% headroom.
+/// A client address with fewer connections than this may exceed the port's connection limit by 10%.
 const HEADROOM_CONNECTIONS_PER_ADDRESS: usize = 100;
 
 /// Number of open connections per address. Addresses without connections have no entry.
@@ -49,8 +49,8 @@ impl CountedConnection {
         self.address
     }
 
-    /// Rank of this connection among those from its address, starting at 1. The rank only decreases when the number of
-    /// connections falls below it.
+    /// Rank of this connection among all connections from its client address, starting at 1. The rank only
+    /// decreases when the number of connections falls below it.
     pub fn rank(&self) -> usize {
         let count = self.addresses.lock_counts().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())
@@ -76,7 +76,7 @@ impl Drop for CountedConnection {
     }
 }
 
-/// Returns the connection limit plus 10% headroom.
+/// Returns the connection limit plus the 10% headroom for addresses with few connections.
 pub fn with_headroom(max: usize) -> usize {
     max.saturating_add(max / 10)
 }

@@ -42,8 +42,8 @@ pub struct Manifest {
     pub is_current: bool,
     /// Whether the backup contains users, permissions and the audit log.
     pub with_users: bool,
-    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if the cluster was
-    /// below feature level 3: such a backup contains only the hashes.
+    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if the cluster
+    /// was below feature level 3: the backup then contains only the password hashes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_secrets: Option<bool>,
 }
@@ -52,17 +52,17 @@ pub struct Manifest {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupItemCounts {
-    /// Namespaces, excluding the default one.
+    /// Number of namespaces, excluding the default namespace.
     pub namespaces: u64,
-    /// Configs.
+    /// Number of configs.
     pub configs: u64,
-    /// Gray versions of configs.
+    /// Number of gray versions of configs.
     pub variants: u64,
-    /// Earlier versions of configs.
+    /// Number of config history entries.
     pub history: u64,
-    /// Persistent instances.
+    /// Number of persistent instances.
     pub instances: u64,
-    /// Users.
+    /// Number of users.
     pub users: u64,
     /// Number of rows that contain a secret. The manifest cannot be trusted here: version 0.3 left secrets in
     /// backups created without users.
@@ -85,7 +85,7 @@ pub enum BackupError {
     /// A file could not be written.
     #[error("{}: {source}", path.display())]
     Store {
-        /// The file or directory.
+        /// Path of the file or directory that could not be written.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,

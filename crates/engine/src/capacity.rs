@@ -18,7 +18,7 @@ pub use usage::{LimitUsage, failover_capacity_notice};
 /// Baseline memory usage of a node without clients or configs, including its caches and queues.
 const BASELINE_MEMORY_BYTES: usize = 256 << 20;
 
-/// Budgets in percent. Listeners and subscriptions share one budget.
+/// Memory budgets, in percent of the available memory. Listeners and subscriptions share one budget.
 const CONNECTIONS_PERCENT: usize = 40;
 const REGISTRY_PERCENT: usize = 25;
 const WATCHES_PERCENT: usize = 20;
@@ -49,7 +49,7 @@ pub enum WatchKind {
     Services,
 }
 
-/// The limits of a node. There is one per server.
+/// The resource limits of a node, derived from its memory. There is one instance per server.
 #[derive(Debug)]
 pub struct Capacity {
     /// Memory that the node may use; 0 if unknown.
@@ -67,7 +67,7 @@ pub struct Capacity {
 }
 
 impl Default for Capacity {
-    /// Sets each budget to its minimum.
+    /// Sets each memory budget to its minimum.
     fn default() -> Capacity {
         Capacity::new(0, CONNECTIONS_MIN, usize::MAX)
     }
@@ -115,7 +115,7 @@ impl Capacity {
     }
 
     /// Memory budget for the instances of all nodes. When it is exceeded, a node still accepts up to
-    /// [`OWN_RECORDS_MIN`] records of its own.
+    /// [`OWN_RECORDS_MIN`] instance records from its own clients.
     pub fn registry_bytes_max(&self) -> usize {
         self.budget_bytes(REGISTRY_PERCENT)
     }
@@ -126,19 +126,19 @@ impl Capacity {
             .max(RESPONSE_CACHE_BYTES_MIN)
     }
 
-    /// Memory charged to watches of this kind.
+    /// Memory used by config listeners or service subscriptions, depending on the kind.
     pub fn watch_bytes(&self, of: WatchKind) -> usize {
         self.watch_counter(of).load(Relaxed)
     }
 
-    /// Remaining memory budget for watches of this kind.
+    /// Remaining memory budget for config listeners or service subscriptions, depending on the kind.
     pub fn watch_bytes_left(&self, of: WatchKind) -> usize {
         let all = self.watch_bytes(WatchKind::Configs) + self.watch_bytes(WatchKind::Services);
         let of_share = self.budget_bytes(WATCHES_PERCENT).saturating_sub(all);
         of_share.max(WATCH_BYTES_MIN.saturating_sub(self.watch_bytes(of)))
     }
 
-    /// Charges new watches to the budget.
+    /// Counts the memory of new listeners or subscriptions against their budget.
     pub fn charge_watch_bytes(&self, of: WatchKind, bytes: usize) {
         self.watch_counter(of).fetch_add(bytes, Relaxed);
     }

@@ -111,7 +111,7 @@ pub enum Error {
 /// Reason why a naming request was rejected. Each has its own code in API v2 and later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NamingRejection {
-    /// The instance cannot be changed in this way.
+    /// The requested change is not allowed for the instance.
     Instance,
     /// The selector type is unknown.
     Selector,
@@ -127,7 +127,7 @@ pub enum NamingRejection {
     Weight,
     /// The service has instances of the other kind (ephemeral or persistent).
     WrongKind,
-    /// The service of a cluster does not exist, and other cases without a code.
+    /// Any rejection without a specific Nacos code, such as updating a cluster of a nonexistent service.
     Other,
 }
 
@@ -144,7 +144,7 @@ pub enum AiRejection {
     NoAgent,
     /// The agent has no such version.
     NoAgentVersion,
-    /// This version of the agent already exists, with a different card.
+    /// This version of the agent already exists, with a different agent card.
     AgentVersionExists,
     /// A resource with this name already exists.
     Exists,

@@ -75,7 +75,8 @@ pub struct Limits {
     pub preface_timeout: Duration,
     /// Timeout from the end of the preface to the first request.
     pub first_request_timeout: Duration,
-    /// How long a connection with requests may stay open without registering, unless a request is being handled.
+    /// How long a connection that has sent requests may stay open without the Nacos connection setup, unless a
+    /// request is being handled.
     pub registration_timeout: Duration,
     /// Authentication timeout on a connection that uses a slot reserved for peers.
     pub peer_auth_timeout: Duration,
@@ -130,7 +131,8 @@ pub trait ConnectionHandler: Send + Sync {
     /// completed. May be called more than once.
     fn on_closing(&self) {}
 
-    /// Returns whether the client has registered, so that the connection may stay open without requests.
+    /// Returns whether the client has completed the Nacos connection setup, so that the connection may stay open
+    /// without requests.
     fn is_registered(&self) -> bool {
         true
     }
@@ -331,9 +333,9 @@ pub struct ListenerState {
     reserve: Arc<Semaphore>,
     addresses: Arc<ConnectionsByAddress>,
     files: Arc<OpenFiles>,
-    /// The memory budget, which may allow fewer connections than there are slots.
+    /// The memory budget, which may allow fewer connections than `Limits::connections_max`.
     capacity: Option<Arc<Capacity>>,
-    /// All open connections by ID. Their number is limited by the slots and the reserve.
+    /// All open connections by ID. Their number is limited by the connection limit plus the slots reserved for peers.
     connections: Mutex<HashMap<u64, Arc<ConnectionHandle>>>,
     metrics: Arc<GrpcMetrics>,
     /// Shutdown signal for client connections.
@@ -342,7 +344,7 @@ pub struct ListenerState {
     network: Shutdown,
     /// Addresses whose malformed requests were logged recently.
     violation_log_limiter: FailureLogLimiter<IpAddr>,
-    /// Failed accepts, logged once a minute.
+    /// Limits log lines about failed `accept` calls to one per minute.
     failures: FailureLogLimiter<()>,
 }
 
@@ -359,8 +361,8 @@ struct AcceptedConnection {
 struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
     _counted: CountedConnection,
-    /// `None` if the slot belongs to the reserve, which only peers may use. File descriptors for the reserve are never
-    /// given to clients.
+    /// The connection's share of the open file limit. `None` in a slot reserved for peers, whose file descriptors
+    /// are never given to clients.
     file: Option<FileDescriptorPermit>,
 }
 
@@ -406,7 +408,7 @@ impl ListenerState {
                     self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
                     self.log_violation(
                         remote,
-                        "was rejected",
+                        "gRPC connection was rejected",
                         &"too many clients are connecting at the same time",
                     );
                 }
@@ -430,8 +432,8 @@ impl ListenerState {
         }
     }
 
-    /// Accepts connections from the backlog until this task's budget is exhausted. Waits only while there is nothing
-    /// else to do.
+    /// Accepts connections from the backlog until this task's cooperative scheduling budget is exhausted. Waits
+    /// only while there is nothing else to do.
     async fn drain_backlog(
         &self,
         tcp: &TcpListener,
@@ -543,7 +545,7 @@ impl ListenerState {
         self.limits.regular_slot_count() - self.slots.available_permits()
     }
 
-    /// The connection limit, without the 10% headroom.
+    /// The connection limit, without the 10% headroom for addresses with few connections.
     fn connections_max(&self) -> usize {
         let allowed = self
             .capacity
@@ -552,7 +554,7 @@ impl ListenerState {
         allowed.min(self.limits.connections_max)
     }
 
-    /// Acquires a slot for one more connection: a regular one if possible, otherwise one from the reserve.
+    /// Acquires a slot for one more connection: a regular one if possible, otherwise one reserved for peers.
     fn acquire_permit(&self, address: IpAddr) -> Option<ConnectionPermit> {
         let held = self.addresses.track(address);
         if self.regular_connection_count() < held.effective_limit(self.connections_max())
@@ -589,13 +591,13 @@ impl ListenerState {
             }
             Ok(Err(error)) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.log_violation(line.remote, "was closed before its first request", &error);
+                self.log_violation(line.remote, "gRPC connection was closed before its first request", &error);
             }
             Err(_) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
                 self.log_violation(
                     line.remote,
-                    "was closed before its first request",
+                    "gRPC connection was closed before its first request",
                     &"timed out waiting for data",
                 );
             }
@@ -613,13 +615,13 @@ impl ListenerState {
         } else {
             self.files.rejection_message()
         };
-        self.log_violation(remote, "was rejected", &reason);
+        self.log_violation(remote, "gRPC connection was rejected", &reason);
     }
 
     /// Logs a rejected or failed connection, at most once per minute for each address.
     fn log_violation(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
         if let Some(silent) = self.violation_log_limiter.record(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "gRPC connection {what}: {reason}");
+            warn!(%remote, silent, "{what}: {reason}");
         }
     }
 

@@ -26,7 +26,7 @@ pub const NOT_FOUND_ERROR_PREFIX: &str = "nothing was changed: ";
 /// Prefix of a response line that the command must print to standard error.
 pub const WARNING_PREFIX: &str = "warning: ";
 
-/// A request to the node.
+/// A request from a CLI command to the node that runs on the same data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LocalCommand {
@@ -103,7 +103,7 @@ pub enum LocalCommand {
 }
 
 impl LocalCommand {
-    /// True if the command writes nothing to the log.
+    /// True if the command writes nothing to the raft log.
     pub fn is_read_only(&self) -> bool {
         matches!(
             self,
@@ -117,7 +117,7 @@ impl LocalCommand {
     }
 }
 
-/// The node's response.
+/// The node's response to a local CLI command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LocalResponse {
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_locked_for_one_command() {
+    fn only_one_command_can_lock_request_files() {
         let dir = tempfile::tempdir().unwrap();
         let first = try_lock(dir.path()).unwrap();
         assert!(first.is_some() && try_lock(dir.path()).unwrap().is_none());

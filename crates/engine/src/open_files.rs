@@ -1,9 +1,9 @@
 //! The open file limit, which all ports share.
 //!
-//! Each connection uses a file descriptor, as does each table and journal in the data directory. If clients could take
-//! all of them, this node could neither write its log nor accept other nodes. Some descriptors are therefore reserved
-//! for the node itself. The rest are for clients, with a reserved quota for each protocol, so that clients of one
-//! protocol never lock out those of the other, or health checks.
+//! Each connection uses a file descriptor, as does each LSM table and WAL file in the data directory. If clients
+//! could take all of them, this node could neither write its log nor accept other nodes. Some descriptors are
+//! therefore reserved for the node itself. The rest are for clients, with a reserved quota for each protocol, so
+//! that clients of one protocol never lock out those of the other, or health checks.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// below twice this number, half of the limit is reserved.
 const RESERVED_FILE_DESCRIPTORS: usize = 1_024;
 
-/// Maximum number of connections reserved for each protocol. The divisor below derives this quota from the
+/// Maximum number of connections reserved for each protocol (HTTP and gRPC). The actual quota is a fraction of the
 /// total.
 const PROTOCOL_RESERVE_MAX: usize = 1_024;
 const PROTOCOL_RESERVE_DIVISOR: usize = 8;
@@ -41,13 +41,13 @@ struct OpenConnectionCounts {
 }
 
 impl OpenFiles {
-    /// Creates the budget from the open file limit of this process.
+    /// Creates the connection budget from the open file limit of this process.
     pub fn for_process() -> Arc<OpenFiles> {
         let limit = crate::platform::open_files_max();
         OpenFiles::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
 
-    /// Creates the budget from this open file limit; `None` for unlimited.
+    /// Creates the connection budget from this open file limit; `None` for unlimited.
     pub fn new(limit: Option<usize>) -> Arc<OpenFiles> {
         Arc::new(OpenFiles {
             limit,

@@ -74,7 +74,7 @@ pub struct Settings {
     pub access: Access,
     /// Logging, timeouts and metrics.
     pub operation: Operation,
-    /// Messages about settings carried over from Nacos or an earlier version that the operator should change.
+    /// Warnings about settings carried over from Nacos or an earlier version that the operator should change.
     pub carried: Vec<String>,
 }
 
@@ -101,11 +101,11 @@ pub struct Network {
     pub compress: bool,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
-    /// Cross-site origins whose pages may write without a login.
+    /// Cross-site origins whose pages may write without authentication.
     pub allowed_origins: Vec<String>,
     /// Host names that the HTTP server accepts; empty for all.
     pub allowed_hosts: Vec<String>,
-    /// Whether names may only contain the characters allowed by Nacos.
+    /// Whether namespace, service and group names may only contain the characters allowed by Nacos.
     pub param_check: bool,
     /// PEM files with certificate chain and key of the gRPC port; `None` for no TLS.
     pub grpc_tls: Option<(PathBuf, PathBuf)>,
@@ -235,7 +235,7 @@ pub struct Naming {
     /// Networks of proxies. If a proxy fails, the instances behind it are retained until their clients have
     /// reconnected.
     pub keep_lost: Vec<Subnet>,
-    /// Whether empty services with settings are kept.
+    /// Whether services without instances are kept if they were created explicitly or have settings.
     pub keep_empty_services: bool,
     /// Maximum size in characters of the metadata of an instance, a cluster or a service.
     pub metadata_max: usize,
@@ -327,7 +327,7 @@ pub enum LogFormat {
 /// The settings of a node, with the warnings for its operator.
 #[derive(Clone, Debug)]
 pub struct LoadedSettings {
-    /// The settings.
+    /// The validated server settings.
     pub settings: Settings,
     /// Warnings about unknown names and settings without effect. They are logged after logging has started. They
     /// exclude those in [`Settings::carried`], which the running server repeats.

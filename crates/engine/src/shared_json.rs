@@ -24,9 +24,9 @@ use tokio::sync::{OnceCell, Semaphore};
 
 pub use string_cache::JsonStringCache;
 
-/// Minimum size at which JSON is shared and may be compressed.
+/// Minimum size at which encoded JSON is shared between responses and may be compressed.
 pub const SHARED_JSON_BYTES_MIN: usize = 32 << 10;
-/// Inputs below this size take about a millisecond, and are processed on the caller's thread.
+/// Inputs below this size take about a millisecond to encode or compress, and are processed on the caller's thread.
 const INLINE_WORK_BYTES: usize = 128 << 10;
 /// Compression level. Higher levels take several times as long, and barely shrink instance lists.
 const COMPRESSION_LEVEL: u32 = 2;
@@ -229,7 +229,7 @@ mod tests {
     }
 
     /// Decompresses the message in a frame. The decoder verifies the checksum and the length, and reads only one
-    /// member.
+    /// gzip member.
     fn decompress(pieces: &[Bytes]) -> Vec<u8> {
         let frame = pieces.concat();
         let (prefix, member) = frame.split_at(PREFIX_BYTES);
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn per_client_bytes_wrap_shared_blocks() {
+    async fn gzip_frame_combines_per_client_bytes_with_shared_prefix() {
         for json in [sample_instance_list(2_000), sample_instance_list(20_000)] {
             assert!(json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
             let later = json.with_suffix("8]".into());

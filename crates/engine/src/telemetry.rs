@@ -211,7 +211,7 @@ pub struct LogWriterFactory {
 #[derive(Debug)]
 pub struct LogLineWriter {
     lines: SyncSender<Vec<u8>>,
-    /// For a module of this crate: its real name, and the one that the line shows.
+    /// For a module of this crate: its real log target, and the target under `rnacos` that the log line shows.
     renamed: Option<(String, String)>,
 }
 

@@ -95,7 +95,7 @@ struct Configs {
     clients: Option<Arc<ClientCaBundle>>,
     /// Configuration for client connections.
     strict: Arc<ServerConfig>,
-    /// For connections that may come from a node: it may present any certificate, or none.
+    /// Configuration for connections that may come from a cluster peer, which may present any certificate, or none.
     lenient: Arc<ServerConfig>,
 }
 
@@ -119,7 +119,8 @@ pub struct ActiveCertificate {
 pub struct AcceptedTls {
     /// The connection.
     pub stream: TlsStream<TcpStream>,
-    /// Whether clients may use the connection. Otherwise only nodes may, because it has no valid client certificate.
+    /// Whether clients may use the connection. Otherwise only cluster peers may, because it has no valid client
+    /// certificate.
     pub is_for_clients: bool,
 }
 
@@ -291,7 +292,7 @@ impl Tls {
         acceptor.accept(stream).await
     }
 
-    /// Like [`Tls::accept`], for a port that nodes use too.
+    /// Like [`Tls::accept`], for a port that cluster peers use too.
     ///
     /// # Errors
     /// The handshake fails.

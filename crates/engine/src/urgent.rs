@@ -24,15 +24,15 @@ const STARVATION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const SPARE_POLL_ROUNDS: usize = 500;
 const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// The urgent tasks of this process: a few for each node and peer.
+/// The high-priority raft tasks of this process: a few for each node and peer.
 static TASKS: Mutex<Vec<Weak<UrgentTask>>> = Mutex::new(Vec::new());
 static SPARE_THREAD: Once = Once::new();
 
 struct UrgentTask {
-    /// `None` once the work has completed.
+    /// The wrapped future; `None` once it has completed.
     work: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
     runtime: Handle,
-    /// Wakes the runtime task that awaits the work.
+    /// Wakes the runtime task that awaits the wrapped future.
     worker: Mutex<Waker>,
     /// Whether the task was woken since its last poll, and whether the standby thread has seen that.
     is_ready: AtomicBool,
@@ -72,7 +72,7 @@ pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) 
     .await;
 }
 
-/// Guard that drops the work. The work owns wakers of its own task, so nothing else would drop it.
+/// Guard that drops the wrapped future. The future owns wakers of its own task, so nothing else would drop it.
 struct UrgentTaskGuard(Arc<UrgentTask>);
 
 impl Drop for UrgentTaskGuard {

@@ -46,7 +46,7 @@ pub struct Zone {
 /// The transport over which a query arrived.
 #[derive(Debug)]
 pub enum Transport<'a> {
-    /// The client's address may be spoofed.
+    /// A query over UDP, whose source address may be spoofed.
     Udp {
         /// Rate-limits large responses to each address.
         budgets: &'a mut AddressRateLimits,
@@ -60,14 +60,14 @@ pub enum Transport<'a> {
 /// Result of the caller's lookup of a name.
 #[derive(Clone, Debug)]
 pub enum Lookup {
-    /// The entry for the name.
+    /// The DNS data found for the queried name.
     Found(DnsEntry),
-    /// This node cannot resolve the name, because it is lagging or waiting for clients.
+    /// This node cannot resolve the name, because it is lagging or waiting for clients to register again.
     Unavailable,
     /// This node cannot resolve the name, because it is starting or stopping. It sends no response: after `SERVFAIL`,
     /// CoreDNS and nginx do not try another node.
     Absent,
-    /// No namespace is served.
+    /// DNS is not enabled for any namespace.
     Closed,
 }
 
@@ -209,7 +209,7 @@ impl ResponseBuilder<'_> {
                     self.write_address_records(RecordType::AAAA, &service.targets().v6);
                 }
                 Lookup::Found(DnsEntry::Srv(_) | DnsEntry::EmptyNonTerminal) => {}
-                // This name exists, because the names that encode IP addresses are its subdomains.
+                // The name exists without records, because the names that encode IP addresses are its subdomains.
                 _ if name == dns::ADDRESS_PARENT_LABEL => {}
                 Lookup::Found(DnsEntry::Missing) => {
                     return self.reply.write_negative_response(ResponseCode::NXDomain);

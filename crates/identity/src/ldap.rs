@@ -33,10 +33,11 @@ use engine::settings::Ldap;
 /// Timeout of a login, including any waiting.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time for which an unresponsive directory is not queried again. Otherwise each login would wait for it.
+/// Time for which an unresponsive LDAP server is not queried again. Otherwise each login would wait for it.
 const BACKOFF: Duration = Duration::from_secs(10);
 
-/// Maximum number of user names with their own [`BACKOFF`]. Additional names are queried at each login.
+/// Maximum number of users whose failed LDAP queries are tracked for [`BACKOFF`]. Additional users are queried at
+/// each login.
 const FAILED_USERS_MAX: usize = 1_000;
 
 /// Authenticates users against the LDAP directory.
@@ -45,7 +46,7 @@ pub struct LdapAuthenticator {
     directory: Arc<LdapClient>,
     cache: Mutex<Cache>,
     single_flight: SingleFlight,
-    /// When and why the directory last failed to respond. `None` while it responds.
+    /// When and why the LDAP server last failed to respond. `None` while it responds.
     last_failure: Mutex<Option<(Instant, String)>>,
     /// Time of the last failure for individual users, by lower-case name.
     failed_users: Mutex<HashMap<String, Instant>>,
@@ -59,9 +60,9 @@ pub enum LdapOutcome {
     Authenticated(Box<str>),
     /// The credentials are invalid.
     Refused,
-    /// The directory has just reported that the account that had this name is deleted or disabled.
+    /// The LDAP server has just reported that the account previously known under this user name is deleted or disabled.
     AccountRemoved,
-    /// The directory is unresponsive, and has never verified these credentials.
+    /// The LDAP server is unresponsive, and has never verified these credentials.
     Unavailable,
 }
 
@@ -147,7 +148,7 @@ impl LdapAuthenticator {
         }
     }
 
-    /// True if the result is known without querying the directory.
+    /// True if the result for these credentials is cached, so that no LDAP query is needed.
     pub fn is_cached(&self, user: &str, password: &str) -> bool {
         password.is_empty() || !is_valid_user_name(user) || self.cached_outcome(user, password).is_some()
     }
@@ -157,7 +158,7 @@ impl LdapAuthenticator {
         self.lock_cache().evict_credentials(user, password);
     }
 
-    /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.
+    /// Why the LDAP server is unresponsive; `None` if it responds, or has not been queried yet.
     pub fn unavailability_reason(&self) -> Option<String> {
         self.lock_last_failure()
             .as_ref()
@@ -172,7 +173,7 @@ impl LdapAuthenticator {
         }
     }
 
-    /// Returns the cached result, as a fallback while the directory is unresponsive.
+    /// Returns the cached result, as a fallback while the LDAP server is unresponsive.
     fn fallback_outcome(&self, user: &str, password: &str) -> LdapOutcome {
         match self.lock_cache().get(user, password, clock::now()) {
             Some(CachedResult::Valid(id) | CachedResult::Stale(id)) => LdapOutcome::Authenticated(id),
@@ -228,7 +229,7 @@ impl LdapAuthenticator {
     }
 }
 
-/// True if a directory could have an account with this name.
+/// True if an LDAP directory could have an account with this name.
 fn is_valid_user_name(user: &str) -> bool {
     !user.trim().is_empty()
         && user.len() <= domain::access::NAME_BYTES_MAX

@@ -9,7 +9,7 @@
 pub mod ldap;
 pub mod oidc;
 
-/// Reason why the settings are invalid.
+/// Reason why the LDAP or OIDC settings are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SetUpError(String);

@@ -96,13 +96,13 @@ pub struct LoginRedirect {
 /// Parameters of the provider's callback request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CallbackParams<'a> {
-    /// The flow cookie sent by the browser.
+    /// The cookie with the state of the login in progress, as sent by the browser.
     pub cookie: Option<&'a str>,
-    /// Parameter `state`.
+    /// The OAuth `state` query parameter, which protects against CSRF.
     pub state: Option<&'a str>,
-    /// Parameter `code`.
+    /// The authorization code, from the `code` query parameter.
     pub code: Option<&'a str>,
-    /// Parameter `error`.
+    /// The provider's error code, from the `error` query parameter.
     pub error: Option<&'a str>,
     /// Parameter `iss` (RFC 9207), which not every provider sends.
     pub issuer: Option<&'a str>,
@@ -251,7 +251,7 @@ impl OidcAuthenticator {
     ) -> Result<ExternalLogin, OidcError> {
         let text = tokens["id_token"]
             .as_str()
-            .ok_or_else(|| invalid_response_error("the response contains no ID token"))?;
+            .ok_or_else(|| invalid_response_error("the token endpoint response contains no ID token"))?;
         let token =
             UnverifiedToken::parse(text).ok_or_else(|| invalid_response_error("malformed ID token"))?;
         let checked = self.verify_token(&token, issuer).await?;
@@ -280,7 +280,7 @@ impl OidcAuthenticator {
     async fn login_from_access_token(&self, tokens: &Value) -> Result<ExternalLogin, OidcError> {
         let token = tokens["access_token"]
             .as_str()
-            .ok_or_else(|| invalid_response_error("the response contains no access token"))?;
+            .ok_or_else(|| invalid_response_error("the token endpoint response contains no access token"))?;
         let info = self.track_availability(self.provider.user_info(token).await)?;
         let info = info.ok_or_else(|| {
             invalid_response_error("the UserInfo request was rejected, or its response is not a JSON object")
@@ -309,7 +309,7 @@ impl OidcAuthenticator {
         })?;
         if id.is_empty() || id.len() > ACCOUNT_FIELD_BYTES_MAX || user.len() > ACCOUNT_FIELD_BYTES_MAX {
             return Err(invalid_response_error(
-                "the account ID or name is empty or too long",
+                "the account ID or name from the identity provider is empty or too long",
             ));
         }
         let groups = find(&self.settings.groups_claim);
@@ -520,7 +520,7 @@ pub enum AccessTokenError {
     Refused,
 }
 
-/// The groups in a claim. A group must not be able to impersonate an application.
+/// The groups in a claim, except those starting with `client:`, which could impersonate an application.
 fn groups_from_claim(claim: Option<&Value>) -> Vec<String> {
     let mut groups = claim.map(string_values).unwrap_or_default();
     groups.retain(|group| !group.starts_with(CLIENT_PREFIX));

@@ -1,4 +1,4 @@
-//! A node's usage of each limit, as reported to operators and other nodes.
+//! A node's usage of each capacity limit, as reported to operators and other nodes.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,15 +19,16 @@ pub struct LimitUsage {
 }
 
 impl LimitUsage {
-    /// Resident memory of the process. This limit is not enforced.
+    /// Name of the limit on the resident memory of the process. This limit is not enforced.
     pub const MEMORY: &str = "memory";
-    /// gRPC connections of clients.
+    /// Name of the limit on gRPC client connections.
     pub const CONNECTIONS: &str = "connections";
-    /// Instances of all nodes.
+    /// Name of the memory limit for the service instances of all nodes.
     pub const REGISTRY: &str = "registry";
-    /// Listeners and subscriptions.
+    /// Name of the memory limit for config listeners and service subscriptions.
     pub const LISTENERS: &str = "listeners";
-    /// Cached instance list responses. At this limit the oldest responses are evicted, which is normal.
+    /// Name of the memory limit for cached instance list responses. At this limit the oldest responses are evicted,
+    /// which is normal.
     pub const RESPONSE_CACHE: &str = "answers";
 
     /// Creates a usage entry. `of` is the name of the limit.

@@ -21,7 +21,7 @@ impl Validity {
             .saturating_sub(EXPIRY_WARNING_LEAD_MS.min(life_ms / 3))
     }
 
-    /// Returns whether the expiry warning is due.
+    /// Returns whether expiry is close enough that operators must be warned.
     pub fn expires_soon(self, now_ms: i64) -> bool {
         now_ms >= self.warning_start_ms()
     }

@@ -30,7 +30,7 @@ use crate::clock;
 /// caller's handshake timeout.
 pub(super) const LIVENESS_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Identifies one start of a node: its boot number and its process.
+/// Identifies one start of a node by its boot number (restart counter) and a random process ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BootRecord {
     /// ID of the node.
@@ -39,7 +39,7 @@ pub struct BootRecord {
     pub incarnation: Incarnation,
     /// Boot number: a counter that is incremented on each start of the node.
     pub boot: Boot,
-    /// Random number of the process; 0 for versions that do not send it.
+    /// Random ID chosen by the process at startup; 0 for server versions that do not send it.
     pub process: u64,
 }
 
@@ -54,7 +54,7 @@ impl BootRecord {
     }
 }
 
-/// The newest accepted boot of each member. Clones share the list.
+/// The latest accepted process start (boot) of each member. Clones share the list.
 #[derive(Clone, Debug)]
 pub struct KnownBoots(Arc<BootList>);
 
@@ -81,7 +81,7 @@ impl std::fmt::Debug for KnownBoot {
 }
 
 impl KnownBoots {
-    /// Creates the list from the boots that an earlier process of this node has stored.
+    /// Creates the list from the members' boot records that this node saved before it restarted.
     pub fn new(known: Vec<BootRecord>) -> KnownBoots {
         let known = known.into_iter().take(KNOWN_BOOTS_MAX).map(|record| {
             let known = KnownBoot {
@@ -98,12 +98,12 @@ impl KnownBoots {
         }))
     }
 
-    /// All known boots, ordered by node.
+    /// The latest known process start of each node, ordered by node ID.
     pub fn list(&self) -> Vec<BootRecord> {
         self.lock().values().map(|known| known.record).collect()
     }
 
-    /// Boot number and process number of a member's newest boot.
+    /// Restart counter and random process ID of a member's latest known start.
     pub(super) fn newest_boot(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
         let known = self.lock();
         let start = known.get(&(node, incarnation))?.record;
@@ -154,7 +154,7 @@ impl KnownBoots {
         Ok(())
     }
 
-    /// The recorded boot of the caller's node and incarnation, if it belongs to a different process.
+    /// The recorded start of the calling node, if it has the same incarnation but is from a different process.
     fn conflicting_process(&self, start: BootRecord) -> Option<KnownBoot> {
         let known = self.lock();
         let known = known.get(&(start.node, start.incarnation))?;
@@ -212,7 +212,8 @@ impl KnownBoots {
     }
 }
 
-/// The operator warning about a rejected caller. `None` unless the caller was rejected because of a boot conflict.
+/// The operator warning about a rejected caller. `None` unless the caller was rejected for running on a copy of a
+/// data directory.
 pub fn boot_conflict_warning(caller: &PeerIdentity, rejected: &HandshakeRejection) -> Option<String> {
     let (node, boot, from) = (caller.identity.node_id, caller.identity.boot, caller.remote.ip());
     match rejected {

@@ -65,7 +65,7 @@ pub enum CallReply {
     Refused(CallRejection),
 }
 
-/// Result of a membership change.
+/// Result of a successful membership change request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MembershipChange {
     /// Log position of the change; `None` if the change was a no-op.
@@ -101,7 +101,7 @@ pub struct StatusReport {
     pub warnings: Vec<String>,
     /// Messages about actions that an operator must take by a deadline. Nothing has failed yet.
     pub notices: Vec<String>,
-    /// The node's usage of each limit. Versions before 0.4 do not report it.
+    /// The node's usage of each capacity limit. Versions before 0.4 do not report it.
     pub limit_usage: Vec<LimitUsage>,
     /// Description of where the node serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
@@ -112,7 +112,7 @@ pub struct StatusReport {
     pub divergences: Vec<Divergence>,
     /// Whether the node's state is up to date. Versions before 0.5 do not report it.
     pub replica_state: Option<ReplicaState>,
-    /// The logs that the node has quarantined in `aside/`. Only a suspect node reports them.
+    /// The raft logs quarantined in the `aside/` directory. Only a node that may have lost data reports them.
     pub quarantined_logs: Vec<QuarantinedLog>,
 }
 
@@ -133,9 +133,9 @@ pub enum CallRejectionReason {
     NotLeader(Option<Member>),
     /// Rejected by the raft core.
     Core(Refusal),
-    /// Temporarily unavailable.
+    /// The node temporarily cannot execute the request.
     Unavailable,
-    /// Not allowed for this kind of caller.
+    /// This kind of caller (joining node or CLI command) may not send the request.
     NotAllowed,
     /// The called node runs an older version that does not support this call.
     UnknownCall,

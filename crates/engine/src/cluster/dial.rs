@@ -34,7 +34,7 @@ pub struct Credentials {
     pub kind: CallerKind,
     /// Identity of the caller.
     pub identity: Identity,
-    /// The latest known boot of each other node, see [`KnownBoots`].
+    /// The latest known process start of each other node, see [`KnownBoots`].
     pub(super) known_boots: KnownBoots,
     is_local: LocalAddressCheck,
 }
@@ -51,8 +51,8 @@ impl Credentials {
         }
     }
 
-    /// Sets the known boots, so that the handshake can send the remote node its latest boot known to this
-    /// node.
+    /// Sets the known process starts. The handshake sends each peer its latest known restart counter, so that it
+    /// can detect an outdated data directory.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> Credentials {
         self.known_boots = starts;
@@ -145,7 +145,7 @@ pub enum DialError {
     Timeout {
         /// The configured address.
         address: String,
-        /// The timeout.
+        /// The connection timeout that expired.
         within: Duration,
     },
 }
@@ -218,7 +218,7 @@ async fn try_dial(
     Ok(dialled)
 }
 
-/// Tries each token in turn, on a separate connection, until one is accepted.
+/// Tries each cluster token in turn, on a separate connection, until one is accepted.
 async fn dial_with_tokens(
     address: &str,
     tls: Option<&Connector>,

@@ -12,11 +12,11 @@ const ADDRESSES_MAX: usize = 1_024;
 /// have been removed. A restart causes a single failure.
 const PLAINTEXT_FALLBACK_FAILURES: u32 = 2;
 
-/// Dial hints by address. Clones share the same cache.
+/// Remembers the TLS support and the accepted cluster token of each peer address. Clones share the cache.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DialHints(Arc<Mutex<HashMap<String, DialHint>>>);
 
-/// Dial hint for one address.
+/// What earlier connections have shown about one peer address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DialHint {
     /// Index of the most recently accepted secret, in the order of the settings.
@@ -28,12 +28,11 @@ pub(super) struct DialHint {
 }
 
 impl DialHints {
-    /// Returns the hint for an address.
     pub(super) fn get(&self, address: &str) -> DialHint {
         self.lock().get(address).copied().unwrap_or_default()
     }
 
-    /// Records that a connection was established with this secret.
+    /// Records that a connection was established with the cluster token at this index.
     pub(super) fn record_accepted_secret(&self, address: &str, secret: usize) {
         self.update(address, |place| place.secret_index = secret);
     }

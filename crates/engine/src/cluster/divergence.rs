@@ -59,15 +59,16 @@ impl fmt::Display for Divergence {
         if self.from_majority {
             write!(
                 f,
-                ", which matches the majority: stop node {node}, run `rnacos cluster remove {node}` on another \
-                 member, move its data directory away (it may contain writes that the other nodes do not have), and \
-                 start it with RNACOS_RAFT_JOIN_ADDR set to another member"
+                "; node {node} is in the minority: stop it, run `rnacos cluster remove {node}` on another \
+                 member, move its data directory away (it may contain writes that the other nodes do not \
+                 have), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
             )
         } else {
             write!(
                 f,
-                ", and neither version has a majority: all nodes continue to serve. Start the members that are down; \
-                 if there is still no majority, see docs/operations/runbooks/data-divergence.md"
+                "; no majority of the nodes has identical data: all nodes continue to serve. Start the \
+                 members that are down; if there is still no majority, see \
+                 docs/operations/runbooks/data-divergence.md"
             )
         }
     }

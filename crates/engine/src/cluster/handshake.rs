@@ -41,14 +41,14 @@ const REJECTION_FRAME_TYPE: u8 = 4;
 /// Size of the frame header: type and length.
 const HEADER_BYTES: usize = 5;
 
-/// A handshake frame. Proofs are not verified yet.
+/// A handshake frame whose HMAC proof of the cluster token has not been verified yet.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
     /// Nonce of the server.
     Challenge(Nonce),
-    /// Proof of the caller and the bytes it covers, which are not parsed yet.
+    /// The caller's HMAC proof of the cluster token, and the unparsed hello message that it covers.
     Hello(Proof, Bytes),
-    /// Proof of the server and the bytes it covers, which are not parsed yet.
+    /// The server's HMAC proof of the cluster token, and the unparsed response that it covers.
     Response(Proof, Bytes),
     /// An unauthenticated rejection: any process at the dialled address could have sent it.
     Rejected(HandshakeRejection),
@@ -116,14 +116,14 @@ fn encode_frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
     out.freeze()
 }
 
-// ------------------------------------------------------------------ called node
+// ------------------------------------------------------------------ server side
 
 /// Result of a handshake on the server side.
 #[derive(Debug)]
 pub(super) struct HandshakeResult {
-    /// Frame to send.
+    /// The response frame to send to the caller.
     pub(super) reply: Frame,
-    /// Identity of the caller. `None` unless its proof was valid and its hello could be parsed.
+    /// Identity of the caller. `None` unless its proof of the cluster token was valid and its hello could be parsed.
     pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
     /// Index of the configured secret with which the caller authenticated. 0 if its proof was invalid.
     pub(super) secret_index: usize,
@@ -193,8 +193,8 @@ fn unauthenticated_rejection(rejected: HandshakeRejection) -> HandshakeResult {
     }
 }
 
-/// Finds the most helpful reason for an invalid proof. An empty token is not secret, so an attacker learns
-/// nothing from the hint that an empty token was used.
+/// Finds the most helpful reason for an invalid proof of the cluster token. An empty token is not secret, so an
+/// attacker learns nothing from the hint that an empty token was used.
 fn diagnose_invalid_proof(
     token: &ClusterToken,
     challenge: &Nonce,
@@ -274,7 +274,7 @@ fn check_target(target: &ExpectedPeer, server: &Identity) -> Result<(), Handshak
     Ok(())
 }
 
-// ------------------------------------------------------------------ caller
+// ------------------------------------------------------------------ client side
 
 /// State of the caller during a handshake.
 #[derive(Debug)]

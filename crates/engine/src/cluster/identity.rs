@@ -19,7 +19,7 @@ pub struct Identity {
     pub node_id: NodeId,
     /// Distinguishes successive members with the same ID: a node that has lost its data gets a new incarnation.
     pub incarnation: Incarnation,
-    /// Boot number (restart counter) within this incarnation; 0 before the first start.
+    /// Number of times the node has started on this data directory; 0 before the first start.
     pub boot: Boot,
     /// Highest feature level of the replicated state that the node's binary supports.
     pub feature_level: u32,
@@ -106,7 +106,7 @@ pub(super) struct Hello {
     pub(super) version: u32,
     /// Kind of caller; `None` for a kind that this version does not know.
     pub(super) kind: Option<CallerKind>,
-    /// Whether the caller's nonce has the right length. Only the proof depends on its bytes.
+    /// Whether the caller's nonce has the right length. Its bytes are only used in the HMAC.
     pub(super) has_nonce: bool,
     /// Identity of the caller.
     pub(super) caller: Identity,
@@ -123,14 +123,14 @@ pub struct ExpectedPeer {
     pub node_id: Option<NodeId>,
     /// The expected incarnation of the node.
     pub incarnation: Option<Incarnation>,
-    /// The newest boot of the expected node seen by the caller: its boot number and its random process
-    /// number.
+    /// Restart counter and random process ID of the expected node's latest start that the caller has seen.
     pub newest: Option<(Boot, u64)>,
 }
 
 impl ExpectedPeer {
-    /// Returns the boot known to the caller if it is newer than this process, or belongs to another process with the
-    /// same boot number. In that case this process runs on an older copy of the data directory.
+    /// Returns this node's restart counter as the caller knows it, if it is higher than that of this process, or
+    /// belongs to another process with the same counter. In that case this process runs on an older copy of the
+    /// data directory.
     pub(super) fn conflicting_boot(&self, identity: &Identity) -> Option<Boot> {
         let (boot, process) = self.newest?;
         let is_later = boot > identity.boot || (boot == identity.boot && process != identity.process);

@@ -52,7 +52,8 @@ impl MessageClass {
     /// All message classes.
     pub const ALL: [MessageClass; 3] = [MessageClass::Control, MessageClass::Log, MessageClass::Bulk];
 
-    /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
+    /// Returns the class of a message. Order is preserved only within a class; the raft core accepts messages in
+    /// any order.
     pub(super) fn for_message(message: &Message) -> MessageClass {
         match &message.body {
             Body::Append(_) | Body::Forward(_) => MessageClass::Log,
@@ -75,10 +76,9 @@ impl MessageClass {
 pub(super) struct Lane {
     pub(super) class: MessageClass,
     pub(super) queue: Queue,
-    /// Whether the lane has an authenticated connection.
+    /// Whether an authenticated connection to the peer is open.
     pub(super) connected: AtomicBool,
-    /// The reason why TLS is not used. Set while the lane is connected in plaintext although the peer has a
-    /// certificate.
+    /// The reason why TLS is not used. Set while the connection is plaintext although the peer has a certificate.
     pub(super) plaintext_reason: Mutex<Option<String>>,
     /// Number of connections established.
     pub(super) connects: AtomicU64,
@@ -90,10 +90,10 @@ pub(super) struct Lane {
     pub(super) oversize: AtomicU64,
 }
 
-/// Reason why a connection of a lane ended.
+/// Reason why an outgoing peer connection ended.
 #[derive(Debug)]
 enum LaneEndReason {
-    /// All messages were sent, and the peer has left the cluster or the lane reached its idle timeout.
+    /// All messages were sent, and the peer has left the cluster or the connection reached its idle timeout.
     Finished,
     /// The connection or the stream failed, or the peer closed it.
     Broken(StreamError),
@@ -117,8 +117,8 @@ impl Lane {
         }
     }
 
-    /// Runs the lane. After the peer has left the cluster, the task exits once all messages were sent or
-    /// [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
+    /// Connects to the peer and sends queued messages. After the peer has left the cluster, the task exits once all
+    /// messages were sent or [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
             () = self.connection_loop(&peer) => {}
@@ -147,8 +147,8 @@ impl Lane {
         let mut failures = 0;
         loop {
             if !self.stays_connected_when_idle(peer) {
-                // A failed connection attempt closes the queue. An on-demand lane retries on the next message, so the
-                // queue must accept that message.
+                // A failed connection attempt closes the queue. An on-demand connection is retried on the next
+                // message, so the queue must accept that message.
                 self.queue.open();
             }
             tokio::select! {
@@ -195,8 +195,8 @@ impl Lane {
         }
     }
 
-    /// Returns whether the lane stays connected while idle. This applies to the latency-critical lanes of members. All
-    /// other lanes connect on demand.
+    /// Returns whether the connection stays open while idle. This applies to latency-critical connections to
+    /// members. All others are opened on demand.
     fn stays_connected_when_idle(&self, peer: &Peer) -> bool {
         self.class != MessageClass::Bulk && !peer.is_non_member()
     }
@@ -288,7 +288,7 @@ impl Lane {
         }
     }
 
-    /// Sends queued messages until the peer leaves the cluster or an on-demand lane reaches its idle timeout.
+    /// Sends queued messages until the peer leaves the cluster or an on-demand connection reaches its idle timeout.
     async fn send_queued_messages(
         &self,
         peer: &Peer,
@@ -308,7 +308,7 @@ impl Lane {
         }
     }
 
-    /// Waits for a message. Returns false when the lane should end instead.
+    /// Waits for a message. Returns false when the connection should be closed instead.
     async fn wait_for_work(&self, peer: &Peer) -> bool {
         let idle = async {
             if self.stays_connected_when_idle(peer) {
@@ -340,8 +340,8 @@ impl Lane {
         self.bytes.fetch_add(out.len() as u64, Ordering::Relaxed);
     }
 
-    /// Completes when a ping times out. Only the control lane sends pings: on a busy log or bulk connection, the
-    /// response may be late although the peer is healthy.
+    /// Completes when a ping times out. Only the heartbeat connection sends pings: on a busy log or snapshot
+    /// connection, the response may be late although the peer is healthy.
     async fn wait_for_ping_timeout(&self, pings: Option<PingPong>) {
         match (self.class, pings) {
             (MessageClass::Control, Some(pings)) => {

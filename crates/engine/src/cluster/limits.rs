@@ -17,8 +17,8 @@ pub(super) const PEER_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a member's `host:port`.
 pub(super) const ADDRESS_BYTES_MAX: usize = 512;
 
-/// Maximum size of a message frame (head and tail). The sender drops and logs a larger message; a receiver closes the
-/// stream.
+/// Maximum size of a message frame (header and payload). The sender drops and logs a larger message; a receiver
+/// closes the stream.
 pub const FRAME_BYTES_MAX: usize = 16 * MIB;
 /// Maximum total size of the forwarded proposals in one message. Larger batches are split into several messages.
 pub(super) const FORWARD_BYTES_MAX: usize = 4 * MIB;
@@ -36,13 +36,14 @@ pub(super) const LOG_QUEUE_BYTES: usize = 64 * MIB;
 /// Maximum size of the queue of snapshot chunks for one peer: several times the raft core's window of snapshot chunks.
 pub(super) const BULK_QUEUE_BYTES: usize = 16 * MIB;
 
-/// Maximum size of a link frame. The sender rejects a larger frame; a receiver closes the link.
+/// Maximum size of a frame on a bidirectional peer stream (link). The sender rejects a larger frame; a receiver
+/// closes the link.
 pub const LINK_FRAME_BYTES_MAX: usize = 64 * MIB;
-/// Maximum size of the queue of a Distro link: the largest frame plus headroom. When it is full, sending fails and the
-/// caller reopens the link.
+/// Maximum size of the send queue of a Distro replication stream: the largest frame plus headroom. When it is full,
+/// sending fails and the caller reopens the stream.
 pub(super) const DISTRO_QUEUE_BYTES: usize = 96 * MIB;
-/// Maximum size of the queue of a link for forwarded requests. When it is full, sending fails and the node executes the
-/// request locally.
+/// Maximum size of the send queue of a peer stream for forwarded requests. When it is full, sending fails and the
+/// node executes the request locally.
 pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 
 /// Maximum size of a unary peer request.
@@ -65,13 +66,14 @@ pub(super) const LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 /// Ping interval on each connection for control messages (heartbeats, votes). Pings detect a peer that disappeared
 /// without closing its connections.
 pub(super) const PING_INTERVAL: Duration = Duration::from_millis(500);
-/// Ping interval on links. The control connection to the same peer usually detects a failure first.
+/// Ping interval on Distro and request forwarding streams. The heartbeat connection to the same peer usually
+/// detects a failure first.
 pub(super) const LINK_PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Ping timeout, after which all connections to the peer are re-established. Otherwise they would wait for TCP to
 /// retransmit after a partition heals, which can take minutes.
 pub(super) const PING_TIMEOUT: Duration = Duration::from_millis(2_000);
-/// Ping timeout on a Distro link, where the response may be queued behind a full window of data. The control connection
-/// to the peer usually detects a failure earlier.
+/// Ping timeout on a Distro stream, where the response may be queued behind a full HTTP/2 window of data. The
+/// heartbeat connection to the peer usually detects a failure earlier.
 pub(super) const DISTRO_PING_TIMEOUT: Duration = Duration::from_millis(5_000);
 /// A connection fails when sent data remains unacknowledged for this long (TCP_USER_TIMEOUT).
 pub(super) const UNACKED_DATA_TIMEOUT: Duration = Duration::from_secs(3);
@@ -80,14 +82,14 @@ pub(super) const LANE_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time during which queued messages are still sent to a member that has left the cluster.
 pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Maximum number of callers outside the known membership that get responses. Above it, the least recently seen one is
-/// evicted.
+/// Maximum number of nodes outside the known membership to which raft responses are sent. Above it, the least
+/// recently seen one is evicted.
 pub(super) const NON_MEMBER_PEERS_MAX: usize = 64;
 /// Maximum number of remembered boot records (the latest process of each node), including those of removed nodes. Above
 /// it, the least recently seen one is evicted.
 pub(super) const KNOWN_BOOTS_MAX: usize = 1024;
-/// Maximum number of sources whose failures are logged separately, each once per minute. All other sources share one
-/// line.
+/// Maximum number of remote addresses or peers whose failures are logged separately, each once per minute. All
+/// others share one log line.
 pub(super) const FAILURE_LOG_SOURCES_MAX: usize = 1024;
 /// Minimum interval between failure log lines for one source. See [`FAILURE_LOG_SOURCES_MAX`].
 pub(super) const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(60);

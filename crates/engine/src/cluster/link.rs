@@ -53,7 +53,7 @@ pub use links::{LinkCounts, LinkStatus, Links};
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
 pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
 
-/// The kind of traffic on a link. Each kind has a separate link.
+/// The kind of traffic on a link (a bidirectional stream between two members). Each kind has its own link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LinkKind {
     /// Records of the service registry, which each node sends to all others.
@@ -101,7 +101,7 @@ pub struct FrameRejected;
 #[error("{0}")]
 pub struct MalformedFrame(pub String);
 
-/// Receives the events of links.
+/// Receives the frames and the open and close events of links (bidirectional peer streams).
 ///
 /// These methods are called by the tasks that read the connections, concurrently for several links, so they must not
 /// block. They may call any method of [`Link`] and [`Links`], even while holding their own locks: none of those methods
@@ -176,7 +176,7 @@ impl Link {
         }))
     }
 
-    /// The ID of the link.
+    /// The ID of the link, unique within this process.
     pub fn id(&self) -> LinkId {
         self.0.id
     }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::limits::{FAILURE_LOG_INTERVAL, FAILURE_LOG_SOURCES_MAX};
 
-/// Sources that failed recently. The key `None` represents all sources beyond the limit.
+/// Rate-limits failure logs per source, such as an address. The key `None` represents all sources beyond the limit.
 #[derive(Debug)]
 pub struct FailureLogLimiter<K>(Mutex<HashMap<Option<K>, RecentFailures>>);
 

@@ -19,7 +19,7 @@ use crate::clock;
 use crate::shutdown::Shutdown;
 use crate::urgent::run_with_priority;
 
-/// One incarnation of a node, with the connections to it.
+/// A remote node, in one incarnation (data directory), and the connections to it.
 pub(super) struct Peer {
     id: NodeId,
     incarnation: Incarnation,
@@ -33,7 +33,7 @@ pub(super) struct Peer {
     /// Incremented when the peer connects to this node, which interrupts the backoff of outgoing connection attempts.
     inbound_connections: watch::Sender<u64>,
     leaving: CancellationToken,
-    /// Whether the tasks for links to this peer were started.
+    /// Whether the tasks that maintain the Distro and forwarding streams to this peer were started.
     links_started: AtomicBool,
     lanes: [Arc<Lane>; 3],
     service: Arc<dyn PeerService>,
@@ -80,9 +80,9 @@ pub struct PeerConnectionStatus {
 /// State of a lane (the connection for one message class). The counters start when the peer becomes known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneStatus {
-    /// Class of the lane's messages.
+    /// Class of the raft messages sent on this connection.
     pub class: MessageClass,
-    /// Whether the lane has an authenticated connection.
+    /// Whether an authenticated connection to the peer is open.
     pub connected: bool,
     /// Connections established.
     pub connects: u64,
@@ -170,7 +170,7 @@ impl Peer {
         self.is_non_member
     }
 
-    /// Returns true on the first call only; that caller starts the links to this peer.
+    /// Returns true on the first call only; that caller starts the Distro and forwarding streams to this peer.
     pub(super) fn try_claim_link_start(&self) -> bool {
         !self.links_started.swap(true, Ordering::AcqRel)
     }

@@ -23,7 +23,7 @@ pub(super) struct Queue {
 #[derive(Debug)]
 struct QueueState {
     messages: VecDeque<(usize, Message)>,
-    /// Accounted size of `messages` in bytes. At most `bytes_max`, except for a single larger message.
+    /// Estimated size of `messages` in bytes. At most `bytes_max`, except for a single larger message.
     bytes: usize,
     /// False while there is no connection. New messages are then dropped immediately, so that a reconnecting peer does
     /// not first receive a backlog of stale messages.
@@ -125,7 +125,7 @@ impl Queue {
         self.lock().messages.is_empty()
     }
 
-    /// Accounted size of the queued messages, in bytes.
+    /// Estimated size of the queued messages, in bytes.
     pub(super) fn queued_bytes(&self) -> usize {
         self.lock().bytes
     }

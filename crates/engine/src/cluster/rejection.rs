@@ -7,9 +7,9 @@ use super::identity::{ExpectedPeer, Identity};
 use super::limits::{ADDRESS_BYTES_MAX, VERSION, VERSION_MIN};
 use proto::cluster as pb;
 
-/// Reason why a node rejected a caller. The first variants are sent without a proof, as a number only, so any process
-/// at that address could send them. They are hints for the operator: a joining node stops and prints them, and a member
-/// retries as after any failed connection.
+/// Reason why a node rejected a caller. The first variants are sent unauthenticated, as a numeric code only, so any
+/// process at that address could send them. They are hints for the operator: a joining node stops and prints them,
+/// and a member retries as after any failed connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeRejection {
     /// The called node has no token and the caller is on another machine.
@@ -29,7 +29,7 @@ pub enum HandshakeRejection {
         "the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
     )]
     TokenMissing,
-    /// The caller's token differs.
+    /// The caller has a different cluster token than the called node.
     #[error("cluster token mismatch: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
     TokenWrong,
     /// The caller's message does not follow the protocol.
@@ -58,7 +58,7 @@ pub enum HandshakeRejection {
     NotFormed {
         /// ID of the remote node.
         node: NodeId,
-        /// Incarnation of the called node.
+        /// Incarnation of the called node, which identifies its data directory.
         incarnation: Incarnation,
     },
     /// The called node belongs to another cluster.
@@ -111,9 +111,9 @@ pub enum HandshakeRejection {
     OtherIncarnation {
         /// ID of the remote node.
         node: NodeId,
-        /// The expected incarnation.
+        /// The incarnation (data directory ID) that the caller expected.
         expected: Incarnation,
-        /// The incarnation that responded.
+        /// The incarnation (data directory ID) of the node that responded.
         found: Incarnation,
     },
     /// The caller has the same ID as the called node.
@@ -128,14 +128,14 @@ pub enum HandshakeRejection {
     DuplicateProcess {
         /// The node ID used by both processes.
         node: NodeId,
-        /// Boot number of the other process.
+        /// Restart counter of the other process.
         boot: Boot,
         /// The advertised address of the other process.
         address: String,
         /// The address from which the other process connects.
         remote: String,
     },
-    /// Another process has already used the boot number of the caller, or of the called node.
+    /// The caller or the called node runs on an outdated data directory: its restart counter was already used.
     #[error(
         "the data directory of node {node} is an outdated copy: the node reports start count {boot}, but previously \
          reported {seen}"
@@ -143,15 +143,15 @@ pub enum HandshakeRejection {
     StaleDataDirectory {
         /// The node that owns the data directory.
         node: NodeId,
-        /// The boot number that the node reports.
+        /// The restart counter that the node reports.
         boot: Boot,
-        /// The newest boot number seen for this node.
+        /// The highest restart counter seen for this node.
         seen: Boot,
     },
 }
 
 impl HandshakeRejection {
-    /// The reason given to a member of cluster `caller` by a node of another cluster.
+    /// Creates the rejection that a node sends to a member of a different cluster, `caller`.
     pub(super) fn for_cluster_mismatch(caller: Option<ClusterId>, server: &Identity) -> HandshakeRejection {
         let (ours, theirs, node) = (caller, server.cluster_id, server.node_id);
         if ours.is_some() && ours == server.former_cluster_id {

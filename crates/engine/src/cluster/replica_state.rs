@@ -12,7 +12,7 @@ pub enum ReplicaState {
     Current,
     /// The node is not applying entries, while an up-to-date peer is ahead of it.
     Lagging,
-    /// The node has no leader, and knows of no peer in a better state.
+    /// The node has no leader, and knows of no peer that is more up to date.
     Isolated,
 }
 
@@ -25,7 +25,7 @@ impl ReplicaState {
         ReplicaState::Isolated,
     ];
 
-    /// The name in JSON, metrics and the peer protocol.
+    /// Name of the state in JSON, metrics and the peer protocol.
     pub fn as_str(self) -> &'static str {
         match self {
             ReplicaState::Starting => "starting",

@@ -64,7 +64,7 @@ pub struct PeerServer {
     /// The transport is notified of callers, so that it can respond to nodes that are not (yet) in the local
     /// membership. `None` while this node is not part of a cluster.
     transport: Option<Transport>,
-    /// Handles the link paths. While it is `None`, these paths do not exist.
+    /// Handles requests for Distro and forwarding streams. While it is `None`, their paths do not exist.
     links: Option<Links>,
     is_local: LocalAddressCheck,
     known_boots: KnownBoots,
@@ -75,7 +75,7 @@ pub struct PeerServer {
     stop: Shutdown,
 }
 
-/// Counters since the start of the process.
+/// Peer server counters since the start of the process.
 #[derive(Debug, Default)]
 pub struct PeerServerCounters {
     /// Connections that were authenticated and accepted.
@@ -123,21 +123,21 @@ impl PeerServer {
         self
     }
 
-    /// Sets the latest known boot of each member.
+    /// Sets the latest known process start of each member, for detecting copied data directories.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> PeerServer {
         self.known_boots = starts;
         self
     }
 
-    /// Allows members to open links.
+    /// Allows members to open Distro and request forwarding streams.
     #[must_use]
     pub fn with_links(mut self, links: Links) -> PeerServer {
         self.links = Some(links);
         self
     }
 
-    /// Counters since the start of the process.
+    /// Connection and message counters since the start of the process.
     pub fn counts(&self) -> &PeerServerCounters {
         &self.counts
     }
@@ -562,7 +562,7 @@ impl InboundConnection {
         if !call.is_allowed_for_caller(from.kind) {
             return CallReply::rejection(
                 CallRejectionReason::NotAllowed,
-                "this type of caller is not allowed to send this request",
+                "this peer request is not allowed for this type of caller (joining node or CLI command)",
             );
         }
         self.server.service.call(from, call).await
@@ -577,7 +577,7 @@ impl Drop for InboundConnection {
     }
 }
 
-/// Returns whether the sender in a message is the authenticated caller: the same node, incarnation and boot.
+/// Returns whether the sender in a message is the authenticated caller: the same node, incarnation and restart counter.
 fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
     let (identity, sender) = (&peer.identity, &message.sender);
     sender.id == identity.node_id

@@ -20,7 +20,7 @@ pub trait PeerService: Send + Sync + 'static {
     /// dropped, because raft resends them.
     fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>);
 
-    /// Handles a call. The caller is already authorized to make it.
+    /// Handles a unary peer request, such as a join. The caller is already authorized to send it.
     fn call<'a>(&'a self, from: &'a PeerIdentity, call: Call) -> BoxFuture<'a, CallReply>;
 
     /// Called when a message to this member may have been lost, or its connection failed.
@@ -39,8 +39,9 @@ pub trait PeerService: Send + Sync + 'static {
         let _ = (caller, target, reason);
     }
 
-    /// Called when a member has seen boot `seen` of this node, which is newer than this process or belongs to another
-    /// process with the same boot number. This process therefore runs on an older copy of its data directory.
+    /// Called when a member has seen the restart counter `seen` for this node, which is higher than that of this
+    /// process or belongs to another process with the same counter. This process therefore runs on an older copy of
+    /// its data directory.
     fn on_stale_data_directory(&self, seen_by: NodeId, seen: Boot) {
         let _ = (seen_by, seen);
     }

@@ -31,7 +31,8 @@ pub(super) type Nonce = [u8; 32];
 /// An HMAC that proves knowledge of the token.
 pub(super) type Proof = [u8; 32];
 
-/// Minimum length of a token in a list. A string with a shorter part is treated as a single token.
+/// Minimum length of each cluster token in a comma-separated list. A string with a shorter part is treated as a
+/// single token.
 const LISTED_TOKEN_BYTES_MIN: usize = 8;
 
 /// Maximum number of tokens in a list. A string with more parts is treated as a single token.
@@ -43,7 +44,7 @@ const LISTED_TOKENS_MAX: usize = 4;
 pub struct ClusterToken {
     /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
-    /// Number of trailing secrets that are only alternative forms of the preceding ones.
+    /// Number of entries at the end of `secrets` that are legacy forms (the unsplit list, or with quotes).
     alternative_count: usize,
     tls: Option<Connector>,
     dial_hints: DialHints,
@@ -93,7 +94,7 @@ impl ClusterToken {
         ClusterToken { tls, ..new }.with_quoted_form(quoted)
     }
 
-    /// Adds the form in which earlier versions read a quoted token.
+    /// Also accepts the token with its surrounding quotes, which earlier versions treated as part of it.
     fn with_quoted_form(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
@@ -131,7 +132,7 @@ impl ClusterToken {
         self.tls.as_ref()
     }
 
-    /// The dial hints for the addresses of other nodes.
+    /// Cache of the TLS support and the accepted token of each peer address.
     pub(super) fn dial_hints(&self) -> &DialHints {
         &self.dial_hints
     }
@@ -177,7 +178,7 @@ impl ClusterToken {
         }
     }
 
-    /// Computes the caller's proof with the first secret.
+    /// Computes the caller's HMAC proof of the cluster token, using the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
         handshake_hmac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
             .finalize()
@@ -203,7 +204,8 @@ impl ClusterToken {
         self.secrets.iter().position(|secret| is_proved(secret))
     }
 
-    /// Computes the called node's proof with the first secret. `hello` contains the caller's nonce.
+    /// Computes the called node's HMAC proof of the cluster token with the first secret. `hello` contains the
+    /// caller's nonce.
     pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], response: &[u8]) -> Proof {
         handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
             .finalize()

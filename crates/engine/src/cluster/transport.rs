@@ -36,7 +36,7 @@ struct TransportState {
     change: Mutex<()>,
     /// Number of messages to unknown nodes.
     unknown: AtomicU64,
-    /// The links that track the membership, once they exist. Weak, because they own this transport.
+    /// Manager of the bidirectional peer streams, notified of membership changes. Weak, because it owns this transport.
     links: OnceLock<Weak<LinkHub>>,
     shutdown: Shutdown,
 }
@@ -122,10 +122,10 @@ impl Transport {
         self.update_links();
     }
 
-    /// Subscribes the links to membership changes. Must be called only once.
+    /// Subscribes the manager of bidirectional peer streams to membership changes. Must be called only once.
     pub(super) fn attach_links(&self, links: &Arc<LinkHub>) {
         let first = self.0.links.set(Arc::downgrade(links));
-        assert!(first.is_ok(), "links must be attached to a transport only once");
+        assert!(first.is_ok(), "Transport::attach_links must be called only once");
         // Report the members that were already set. `set_members` reports later changes.
         self.update_links();
     }
@@ -146,7 +146,8 @@ impl Transport {
         self.0.routes.load().members.get(&id).cloned()
     }
 
-    /// Makes a call to another member on a separate connection. Calls are rare and must not wait behind messages.
+    /// Sends a unary request to another member on a separate connection. These requests are rare and must not wait
+    /// behind raft messages.
     ///
     /// # Errors
     /// See [`CallError`].

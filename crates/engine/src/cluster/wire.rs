@@ -49,7 +49,7 @@ pub enum EncodeError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// A well-formed message of an unknown kind, probably from a newer version. It should be ignored and counted.
-    #[error("this version does not support the message type")]
+    #[error("this server version does not support the raft message type")]
     Unknown,
     /// The data is invalid in every protocol version, so the stream can no longer be trusted.
     #[error("{0}")]
@@ -113,10 +113,10 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     let (length, rest) = frame
         .split_first_chunk::<LENGTH_BYTES>()
-        .ok_or(DecodeError::Malformed("the frame has no header"))?;
+        .ok_or(DecodeError::Malformed("the raft message frame has no header"))?;
     let (head, tail) = rest
         .split_at_checked(u32::from_be_bytes(*length) as usize)
-        .ok_or(DecodeError::Malformed("the header is longer than its frame"))?;
+        .ok_or(DecodeError::Malformed("the raft message header is longer than its frame"))?;
     check_size(head)?;
     let head = pb::Message::decode(head)?;
     let carries_tail = matches!(
@@ -154,7 +154,7 @@ fn check_size(head: &[u8]) -> Result<(), DecodeError> {
         }
         let length = usize::try_from(decode_varint(&mut rest)?).unwrap_or(usize::MAX);
         let (body, after) = rest.split_at_checked(length).ok_or(DecodeError::Malformed(
-            "the message body is longer than the header that contains it",
+            "the length of the raft message body exceeds the enclosing protobuf message",
         ))?;
         if number != FORWARD_FIELD && body.len() > HEAD_BYTES_MAX {
             return Err(DecodeError::Malformed(
@@ -174,7 +174,7 @@ fn check_repeated_value_count(mut body: &[u8]) -> Result<(), DecodeError> {
         skip_field(kind, number, &mut body, DecodeContext::default())?;
         values += 1;
         if values > REPEATED_VALUES_MAX {
-            return Err(DecodeError::Malformed("too many values in one message"));
+            return Err(DecodeError::Malformed("the raft message has too many repeated field values"));
         }
     }
     Ok(())
@@ -245,7 +245,7 @@ fn split_frame(bytes: &[u8]) -> Result<Option<FrameAndRest<'_>>, DecodeError> {
 fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > FRAME_BYTES_MAX {
-        return Err(DecodeError::Malformed("the frame exceeds 16 MiB"));
+        return Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB"));
     }
     Ok(length)
 }

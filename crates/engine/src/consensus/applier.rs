@@ -19,7 +19,7 @@ use domain::state::{self, ApplyError, State};
 /// entries of at least 64 bytes each, so the queue cannot fill up.
 const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
-/// A task for the applier.
+/// A task for the thread that applies committed entries to the state machine.
 #[derive(Debug)]
 pub(super) enum ApplierTask {
     Apply(Vec<Entry>),
@@ -39,7 +39,8 @@ pub(super) struct Applier {
 pub(super) struct ApplierParts {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
-    /// Session of this process. Only operations of this session have callers waiting on this node.
+    /// Write session of this process, which deduplicates proposals. Only its operations have callers waiting on
+    /// this node.
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
@@ -134,7 +135,8 @@ impl ApplierWorker {
         if let Err(error) = self.parts.state.sync() {
             tracing::error!(
                 %error,
-                "failed to sync the state before shutdown: the last log entries will be reapplied at the next start"
+                "failed to sync the state machine to disk before shutdown: the last log entries will be \
+                 reapplied at the next start"
             );
         }
     }
@@ -168,7 +170,7 @@ impl ApplierWorker {
         Ok(())
     }
 
-    /// The log of a corrupt state is not compacted, because it may be able to rebuild that state.
+    /// Whether the state machine data is corrupt. The log is then not compacted, since it may be needed for a rebuild.
     fn is_corrupt(&self) -> bool {
         self.parts.state.tables().verifier().is_state_damaged()
     }
@@ -193,8 +195,8 @@ impl ApplierWorker {
         // The applied index is published before writers get their responses, so that a writer can read its
         // own write.
         self.parts.applied.send_replace(last.index());
-        // The loop responds to the writers, since it runs among their tasks and can wake them without system calls.
-        // This thread would need one system call per response, to wake a sleeping worker thread.
+        // The node loop responds to the writers, since it runs among their tasks and can wake them without system
+        // calls. This thread would need one system call per response, to wake a sleeping worker thread.
         self.send_event(NodeEvent::Applied {
             index: last.index(),
             outcomes,
@@ -240,7 +242,7 @@ impl ApplierWorker {
                         syncing.store(false, Ordering::Release);
                         return;
                     }
-                    Err(error) => NodeEvent::Failed(format!("failed to sync the state: {error}")),
+                    Err(error) => NodeEvent::Failed(format!("failed to sync the state machine to disk: {error}")),
                 };
                 syncing.store(false, Ordering::Release);
                 // The send fails if the loop has exited, in which case no compaction is needed.
@@ -250,7 +252,8 @@ impl ApplierWorker {
             self.syncing.store(false, Ordering::Release);
             tracing::warn!(
                 %error,
-                "failed to start the state sync thread, so log compaction is delayed; will retry"
+                "failed to start the thread that syncs the state machine to disk, so log compaction is \
+                 delayed; will retry"
             );
         }
     }

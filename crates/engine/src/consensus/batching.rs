@@ -20,12 +20,12 @@ const ROUND_WRITES_MAX: usize = 64;
 /// Maximum time that a write waits for earlier ones to be committed.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
 
-/// Minimum number of writes for a replication round to count as large, after which the leader waits for its
-/// writers.
+/// Minimum number of writes for a replication round to count as large, after which the leader waits for the same
+/// clients to write again.
 const LARGE_ROUND_WRITES_MIN: usize = 8;
 
-/// Maximum time to wait for the writers of a large round to write again. The wait is otherwise twice the duration of
-/// the round.
+/// Maximum time to wait for the clients of a large replication round to write again. The wait is otherwise twice
+/// the duration of the round.
 const NEXT_WRITE_WAIT_MAX: Duration = Duration::from_millis(8);
 
 /// Batching state of a leader.
@@ -43,7 +43,7 @@ enum BatchingPhase {
     Idle,
     /// `writes` are being replicated to a majority. The newest ones were appended at `since`.
     Committing { writes: usize, since: Instant },
-    /// The next round begins when `writes` are batched, or at `until`.
+    /// The next replication round begins when `writes` are batched, or at `until`.
     Expecting { writes: usize, until: Instant },
 }
 
@@ -55,7 +55,7 @@ impl RoundBatcher {
         {
             self.phase = match writes {
                 ..LARGE_ROUND_WRITES_MIN => BatchingPhase::Idle,
-                // The leader does not wait for the slowest quarter of the writers.
+                // The leader waits only until three quarters of the previous batch's clients have written again.
                 _ => BatchingPhase::Expecting {
                     writes: gathered + writes * 3 / 4,
                     until: now + ((now - since) * 2).min(NEXT_WRITE_WAIT_MAX),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn writers_of_large_round_share_next_round() {
+    fn clients_of_large_batch_are_batched_together_again() {
         let (mut rounds, at) = (RoundBatcher::default(), test_clock());
         assert!(rounds.is_due(12, false, at(0)));
         assert!(!rounds.is_due(10, false, at(2)), "nine of twelve are expected");
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_writers_delay_others_only_briefly() {
+    fn clients_that_stop_writing_delay_next_batch_only_briefly() {
         for (committed, end) in [(1, 3), (100, 108)] {
             let (mut rounds, at) = (RoundBatcher::default(), test_clock());
             assert!(rounds.is_due(20, false, at(0)));

@@ -14,7 +14,8 @@ use domain::model::OperationId;
 use domain::seeded::{self, Bug};
 use domain::state::{Author, Command, Outcome};
 
-/// Maximum number of proposals, reads and control requests queued for the loop. Additional ones are rejected.
+/// Maximum number of proposals, reads and membership or leadership requests queued for the raft loop. Additional
+/// ones are rejected.
 pub(crate) const REQUESTS_MAX: usize = 65_536;
 
 /// Timeout of a reader's first ReadIndex round, after which it retries under a new ID. If the queried leader dies, the
@@ -94,15 +95,15 @@ pub struct Handle {
 pub(crate) struct HandleState {
     pub(crate) requests: mpsc::Sender<NodeRequest>,
     pub(crate) pending: Arc<PendingOperations>,
-    /// ID of the most recent linearizable read. IDs start after [`super::pending::first_id`].
+    /// ID of the most recent linearizable read. IDs start after [`super::pending::request_id_base`].
     pub(crate) reads: AtomicU64,
-    /// Session of this process, from which operation IDs are derived.
+    /// Write session of this process, from which the IDs that deduplicate proposals are derived.
     pub(crate) session: OperationId,
     pub(crate) status: watch::Receiver<Arc<NodeStatus>>,
     /// Highest index that the local state has applied.
     pub(crate) applied: watch::Receiver<Index>,
-    /// True once the session of this process is applied. Nothing else may be proposed until then, because the state
-    /// would not accept its operation ID.
+    /// True once the log entry that opens this process's write session is applied. Nothing else may be proposed
+    /// until then, because the state machine would not accept its operation ID.
     pub(crate) session_open: watch::Receiver<bool>,
     pub(crate) gauges: QueueGauges,
 }
@@ -347,7 +348,7 @@ impl Handle {
                 Ok(Err(_closed)) => Err(self.closed_reason()),
                 Err(_late) => Err(self.closed_reason()),
             },
-            // The session cannot be opened until there is free disk space, so fail instead of waiting.
+            // The write session cannot be opened until there is free disk space, so fail instead of waiting.
             Ok(_) = status.wait_for(|status| status.is_full()) => Err(ProposeError::LowOnSpace),
         }
     }

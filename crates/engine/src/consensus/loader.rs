@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::node::{NodeEvent, panic_reason};
 
-/// Maximum number of queued loads. The core requests at most a few per member, so the queue cannot fill up.
+/// Maximum number of queued disk reads. The raft core requests at most a few per member, so the queue cannot fill up.
 const LOADS_MAX: usize = 4_096;
 
 #[derive(Debug)]

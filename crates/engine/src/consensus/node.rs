@@ -46,7 +46,7 @@ const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 /// does.
 const EVENTS_MAX: usize = 65_536;
 
-/// Smallest ID of a control request. All attempt IDs are below it.
+/// Smallest ID of a membership change or leadership transfer request. All proposal IDs are below it.
 const FIRST_CONTROL_ID: u64 = 1 << 63;
 
 /// Ticks between scans for operations that need a retry (100 ms).
@@ -55,7 +55,7 @@ const RETRY_TICKS: u64 = 5;
 /// Ticks between updates of the limit on log data retained for lagging members (1 s).
 const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
 
-/// Events that the worker threads report to the loop.
+/// Events that the worker threads report to the raft event loop.
 #[derive(Debug)]
 pub(super) enum NodeEvent {
     Persisted(Token),
@@ -118,7 +118,7 @@ impl std::fmt::Debug for NodeParts {
     }
 }
 
-/// A running node: the core, and the threads and channels around it.
+/// A running raft node: the raft core, with its worker threads and channels.
 pub struct Node {
     raft: Raft,
     identity: Identity,
@@ -151,7 +151,7 @@ pub struct Node {
     proposals: Vec<Proposal>,
     /// Messages with writes forwarded by other nodes that are waiting to be passed to the core.
     forwards: Vec<Message>,
-    /// Decides how long `proposals` and `forwards` wait.
+    /// Decides how long local and forwarded writes are batched before they are proposed.
     rounds: RoundBatcher,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
@@ -474,8 +474,8 @@ impl Node {
 
     /// True if the batched writes should be passed to the core now.
     fn is_round_due(&mut self) -> bool {
-        // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during
-        // a sync share the next sync anyway.
+        // Only a leader with followers batches writes. Followers forward immediately. On a single node, writes that
+        // arrive during an fsync share the next fsync anyway.
         if self.status.borrow().raft.peers.is_empty() {
             self.rounds = RoundBatcher::default();
             return true;
@@ -485,7 +485,8 @@ impl Node {
             _ => 0,
         });
         let writes = self.proposals.len() + forwarded.sum::<usize>();
-        // A message without proposals, which no correct peer sends, must not stay in the list.
+        // A message without proposals, which no correct peer sends, also counts, so that it does not stay in
+        // `forwards` forever.
         let writes = writes.max(self.forwards.len());
         self.rounds
             .is_due(writes, self.raft.has_uncommitted_entries(), clock::now())
@@ -596,8 +597,8 @@ impl Node {
         id
     }
 
-    /// Retries operations whose attempts failed, if a leader is known. The operation ID ensures that each is applied
-    /// only once.
+    /// Retries writes whose proposals were rejected or lost, if a leader is known. The operation ID ensures that
+    /// each is applied only once.
     fn retry_operations(&mut self) {
         if self.role.leader.is_none() {
             return;
@@ -842,9 +843,10 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
     }
 }
 
-/// Opens the session of this process. The state rejects other operations of this process until the session is applied.
+/// Opens the write session that deduplicates this process's proposals. The state machine rejects other operations
+/// of this process until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
-    /// Number of rejected attempts to open the session before they are logged; this takes at least 10 s.
+    /// Number of rejected attempts to open the write session (at least 10 s) before the rejection is logged.
     const REJECTIONS_BEFORE_LOGGING: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;
@@ -873,8 +875,8 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
             }
             // The node is stopping or has failed, so no retry can succeed.
             Ok(Err(ProposeError::Stopping | ProposeError::Failed(_))) | Err(_) => return,
-            // Retry after a delay. The state rejects the session until it knows this node as a member, and writes may
-            // be rejected because of low disk space.
+            // Retry after a delay. The state machine rejects the write session until it knows this node as a
+            // member, and writes may be rejected because of low disk space.
             Ok(refusal) => {
                 refusals += 1;
                 if refusals == REJECTIONS_BEFORE_LOGGING {

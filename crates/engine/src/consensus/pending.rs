@@ -16,14 +16,14 @@ use domain::seeded::{self, Bug};
 use domain::state::Outcome;
 
 /// Maximum number of operations in flight on a node. The state machine remembers the results of the last 65,536
-/// counters of a session. This limit is lower, so the result of an operation that is retried is always still known,
-/// and the operation is not applied twice.
+/// operations of a write session. This limit is lower, so the result of an operation that is retried is always
+/// still known, and the operation is not applied twice.
 pub(crate) const OPERATIONS_MAX: usize = 16_384;
 
 /// Maximum total size of the commands in flight. Above it, writers are rejected with `Overloaded`.
 pub(crate) const PENDING_BYTES_MAX: usize = 128 << 20;
 
-/// The operations in flight, by counter.
+/// The writes that this node has accepted but not applied yet, by sequence number.
 #[derive(Debug)]
 pub(crate) struct PendingOperations {
     inner: Mutex<PendingState>,
@@ -31,17 +31,18 @@ pub(crate) struct PendingOperations {
 
 #[derive(Debug)]
 struct PendingState {
-    /// Counter of the newest operation; 0 before the first.
+    /// Sequence number of the newest operation; 0 before the first.
     next: u64,
-    /// Operations in flight, by counter. The first key is the low watermark of the session.
+    /// Operations in flight, by sequence number. The first key is the session's low watermark: all lower ones are
+    /// finished.
     operations: BTreeMap<u64, PendingOperation>,
     /// Total payload size of the operations in flight.
     bytes: usize,
-    /// ID of the newest attempt. The IDs follow [`request_id_base`], so they differ from those of other boots. Otherwise a
-    /// late rejection of an attempt from an earlier boot could match an open attempt of this one, and its writer would
-    /// get "not written" instead of "unknown".
+    /// ID of the newest proposal attempt. The IDs follow [`request_id_base`], so they differ from those used before
+    /// a restart. Otherwise a late rejection of an attempt from an earlier process could match an open attempt of
+    /// this one, and its writer would get "not written" instead of "unknown".
     last_attempt: u64,
-    /// Attempts that no leader has rejected, with the counters of their operations.
+    /// Proposal attempts that no leader has rejected, with the sequence numbers of their operations.
     open_attempts: HashMap<ProposalId, u64>,
     /// If set, new operations are rejected with this error.
     closed: Option<ProposeError>,
@@ -53,11 +54,11 @@ struct PendingOperation {
     payload: Bytes,
     essential: bool,
     attempt: AttemptState,
-    /// Attempts that no leader has rejected. While there is one, the command may be in a log.
+    /// Proposal attempts that no leader has rejected. While there is one, the command may be in a log.
     open_attempts: Vec<ProposalId>,
 }
 
-/// State of the newest attempt.
+/// State of the latest attempt to propose an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AttemptState {
     /// The operation has not been proposed yet, or its latest attempt was rejected.
@@ -76,26 +77,27 @@ pub(crate) struct ReadyAttempt {
     pub(crate) essential: bool,
 }
 
-/// Identifies the operation of a waiting writer by its counter.
+/// Identifies a pending write by its sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OperationTicket(u64);
 
-/// Ticks after which a forwarded attempt that is not applied is considered lost and is retried (1 s). The timeout
+/// Ticks after which a forwarded proposal that is not applied is considered lost and is retried (1 s). The timeout
 /// doubles with each attempt, so that retries do not keep adding load to a slow cluster.
 const FORWARD_LOST_TICKS: u64 = 50;
 
-/// Attempt and reader IDs consist of 19 bits of the boot number above a 44-bit counter. They stay below the IDs of
-/// control requests, which have bit 63 set.
+/// Proposal and read request IDs consist of 19 bits of the restart counter above a 44-bit sequence number. They
+/// stay below the IDs of membership and leadership requests, which have bit 63 set.
 const ID_COUNTER_BITS: u32 = 44;
 const ID_BOOT_NUMBER_BITS: u32 = 19;
 
-/// Base value for the attempt and reader IDs of this process, so that a late response meant for an earlier process
-/// matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits differs. A new
-/// incarnation counts its boots from 1 again, so the lower bits start at a number derived from the incarnation.
+/// Base value for the proposal and read request IDs of this process, so that a late response meant for an earlier
+/// process matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits
+/// differs. A new incarnation counts its boots from 1 again, so the lower bits start at a number derived from the
+/// incarnation.
 pub(crate) fn request_id_base(incarnation: Incarnation, boot: Boot) -> u64 {
     let boot = boot.0 & ((1 << ID_BOOT_NUMBER_BITS) - 1);
-    // The upper bits of a product with an odd number depend on all bits of the incarnation. One bit stays free, so
-    // that at least half of the numbers are left for counting.
+    // Multiplicative hash: the upper bits of a product with an odd number depend on all bits of the incarnation.
+    // One bit stays free, so that at least half of the numbers are left for counting.
     let start = incarnation.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - ID_COUNTER_BITS + 1);
     boot << ID_COUNTER_BITS | start
 }
@@ -114,7 +116,7 @@ impl PendingOperations {
         }
     }
 
-    /// Registers an operation. `encode` gets its counter and the low watermark of the session.
+    /// Registers an operation. `encode` gets its sequence number, and the lowest one that is still in flight.
     pub(crate) fn register(
         &self,
         essential: bool,
@@ -144,7 +146,7 @@ impl PendingOperations {
         Ok((OperationTicket(counter), outcome))
     }
 
-    /// Begins the first attempt of an operation. Returns `None` if its writer has stopped waiting.
+    /// Begins the first attempt to propose an operation. Returns `None` if its writer has stopped waiting.
     pub(crate) fn start_first_attempt(
         &self,
         ticket: OperationTicket,
@@ -159,7 +161,8 @@ impl PendingOperations {
         inner.begin_attempt(ticket.0, term, tick)
     }
 
-    /// Begins another attempt for every operation that needs one. Must only be called while a leader is known.
+    /// Proposes every operation again whose last proposal was rejected or lost. Must only be called while a leader
+    /// is known.
     pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ReadyAttempt> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
@@ -174,7 +177,7 @@ impl PendingOperations {
             .collect()
     }
 
-    /// Records that this node has appended the attempt as the leader of `term`.
+    /// Records that this node has appended the proposal to its log as the leader of `term`.
     pub(crate) fn on_appended(&self, id: ProposalId, term: Term) {
         let mut inner = self.lock();
         let counter = inner.open_attempts.get(&id).copied();
@@ -203,7 +206,7 @@ impl PendingOperations {
         let newest = operation.open_attempts.last() == Some(&id);
         operation.open_attempts.retain(|open| *open != id);
         if !newest {
-            // The rejection of an older attempt says nothing about the newest one, which is still open.
+            // The rejection of an older proposal attempt says nothing about the newest one, which is still pending.
             return;
         }
         operation.attempt = AttemptState::None;
@@ -356,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn rejection_after_lost_attempt_is_unknown() {
+    fn rejection_after_lost_proposal_gives_unknown_outcome() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
         let _lost = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         let again = pending.retry(TERM.next(), 1, false);
@@ -378,8 +381,8 @@ mod tests {
     fn rejection_meant_for_previous_process_is_ignored() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
         let ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        // The cases: an earlier boot of this incarnation, then two other incarnations, whose boot numbers start from 1
-        // again.
+        // The earlier process is either a previous start on this data directory, or one of two other incarnations,
+        // whose restart counters start from 1 again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
             let other = PendingOperations::new(&test_identity(incarnation, boot));
             let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();

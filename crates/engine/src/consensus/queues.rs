@@ -113,7 +113,7 @@ pub struct QueueLengths {
     pub messages_bytes: usize,
     /// Peer messages dropped since the start because the queue was full.
     pub messages_dropped: u64,
-    /// Queued proposals, reads and control requests.
+    /// Queued proposals, reads and membership or leadership requests.
     pub requests: usize,
     /// Queued events from the threads (log writer, applier, loader) to the loop.
     pub events: usize,

@@ -64,15 +64,14 @@ impl NodeStatus {
     }
 }
 
-/// Logs when the node becomes suspect (it may have lost data) or its data conflicts with the leader's, and when either
-/// is resolved.
+/// Logs when the node may have lost data or its data conflicts with the leader's, and when either is resolved.
 pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
     log_suspect_state_change(before.suspicion, now.suspicion);
     log_data_conflict_change(before.conflict, now.conflict);
 }
 
-/// Logs a change of the suspect state (possible data loss). A state that exists at startup is not logged here: the code
-/// that opens the data directory has already logged it.
+/// Logs when the node detects possible data loss, or recovers from it. Possible data loss at startup is logged by
+/// the code that opens the data directory instead.
 fn log_suspect_state_change(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(

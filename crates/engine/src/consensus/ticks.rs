@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn deferred_ticks_are_batched_and_suspension_counts_as_one() {
+    fn deferred_ticks_are_batched_and_process_pause_counts_as_one_tick() {
         let start = crate::clock::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
         let mut ticks = TickTimer::new(start);

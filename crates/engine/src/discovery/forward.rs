@@ -42,7 +42,7 @@ pub enum OperationKind {
 /// Result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationResult {
-    /// Success.
+    /// The instance was registered, updated or deregistered.
     Success,
     /// The heartbeat was accepted.
     Beat {
@@ -55,8 +55,8 @@ pub enum OperationResult {
     WrongKind(Kind),
     /// The registry is full; nothing was changed.
     Full,
-    /// The receiving node cannot currently execute the operation, because it is starting or was suspended. Nothing was
-    /// changed.
+    /// The receiving node cannot currently execute the operation, because it is starting or its process was paused.
+    /// Nothing was changed.
     NotExecuted,
 }
 

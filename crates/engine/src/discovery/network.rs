@@ -31,7 +31,7 @@ pub(super) struct PendingForwards(Mutex<PendingForwardsState>);
 
 #[derive(Debug, Default)]
 struct PendingForwardsState {
-    /// Open streams by node.
+    /// Open request forwarding streams, by node ID.
     links: BTreeMap<u64, Link>,
     newest: u64,
     requests: HashMap<u64, (LinkId, oneshot::Sender<OperationResult>)>,
@@ -294,7 +294,7 @@ impl LinkService for DiscoveryLinkService {
 mod tests {
     use super::*;
 
-    /// HTTP drops the future of a request whose client has closed the connection.
+    /// The HTTP server drops the future of a request whose client has closed the connection.
     #[test]
     fn abandoned_operation_is_removed() {
         let forwards = PendingForwards::default();

@@ -42,9 +42,9 @@ const SEND_BATCH_DELAY: Duration = Duration::from_millis(10);
 /// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
 /// 10 s.
 const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
-/// Maximum number of buckets swept in one step when the sweep has fallen behind.
+/// Maximum number of registry hash buckets swept for empty services in one step when the sweep has fallen behind.
 const SWEEP_BUCKETS_MAX: u64 = 16;
-/// Duration of a suspension after which other nodes may have dropped this node's records, in milliseconds.
+/// Length of a process pause after which other nodes may have dropped this node's instances, in milliseconds.
 const SUSPENSION_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
 
 /// Called with the events of each change, in order. It is called under the lock, so it must not block.
@@ -62,9 +62,9 @@ pub struct DiscoveryParts {
     pub node: u64,
     /// The data directory. It contains the high-water mark of the logical timestamps.
     pub data_dir: PathBuf,
-    /// Receives events.
+    /// Callback for the change events of the registry.
     pub on_events: RegistryEventCallback,
-    /// Reads the replicated state.
+    /// Reads the persistent instances and other naming data from the raft state machine.
     pub rows: ReadNamingRows,
     /// Limits the memory of instances and cached responses.
     pub capacity: Arc<Capacity>,
@@ -77,7 +77,7 @@ pub enum Readiness {
     Ready,
     /// The registry is still loading from other nodes or from the disk.
     Loading,
-    /// Clients of the previous run have not had time yet to register again.
+    /// The node has restarted, and its clients have not had time yet to register again.
     AwaitingClients,
     /// Like [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
     /// instances can be served. An empty service may have instances that have not registered again yet
@@ -91,7 +91,7 @@ pub struct Discovery {
     started: Instant,
     /// Wakes the task that runs timers and sends messages.
     changed: Notify,
-    /// Wakes the task that saves records.
+    /// Wakes the task that saves this node's instance records to disk.
     pub(super) unsaved: Notify,
     on_events: RegistryEventCallback,
     pub(super) rows: ReadNamingRows,
@@ -111,8 +111,8 @@ pub struct Discovery {
     ready: AtomicBool,
     /// False while an operator has disabled the expiry of instances without heartbeats.
     expiry_enabled: AtomicBool,
-    /// True if the watermark file records, or is about to record, that clients will register again after a
-    /// restart.
+    /// True if the timestamp watermark file records, or is about to record, that clients will register again after
+    /// a restart.
     in_use_recorded: AtomicBool,
 }
 
@@ -127,9 +127,9 @@ pub(super) struct DiscoveryState {
     pub(super) row_load_state: RowLoadState,
     swept_ms: u64,
     pub(super) last_known: SavedRecords,
-    /// True once all saved records of the previous run are in the registry.
+    /// True once all instance records that were saved before the restart are back in the registry.
     pub(super) records_restored: bool,
-    /// Number of the bucket to sweep next.
+    /// Index of the next registry hash bucket to sweep for empty services.
     sweeps: usize,
 }
 
@@ -204,9 +204,9 @@ impl fmt::Debug for Discovery {
 pub struct DiscoveryStats {
     /// Number of known services.
     pub services: usize,
-    /// Number of records written by this node.
+    /// Number of instance records written by this node.
     pub own_records: usize,
-    /// Number of records replicated from other nodes.
+    /// Number of instance records replicated from other nodes.
     pub replicated_records: usize,
     /// Memory used by all instances, in bytes.
     pub registry_bytes: usize,
@@ -238,8 +238,8 @@ impl Discovery {
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // The boot number is higher than that of every previous run, because the high-water mark was
-            // above all timestamps that those runs assigned.
+            // The first timestamp serves as the boot number. It is higher than that of every previous run, because
+            // the stored high-water mark exceeds all timestamps that those runs assigned.
             boot: floor,
         };
         let members = BTreeSet::new();
@@ -618,9 +618,9 @@ impl Discovery {
         }
     }
 
-    /// Handles a suspension of this process. Forwarded operations that arrived in the meantime are dropped. If other
-    /// nodes may have dropped this node's records, restarts the registry and returns true; clients then register again
-    /// as after a server restart.
+    /// Handles a pause of this process (such as SIGSTOP or a frozen VM). Forwarded operations that arrived in the
+    /// meantime are dropped. If other nodes may have dropped this node's records, restarts the registry and returns
+    /// true; clients then register again as after a server restart.
     fn handle_suspension(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
         tracing::warn!(
             late_ms,
@@ -630,9 +630,9 @@ impl Discovery {
         if let Some(links) = self.hub.get() {
             links.reset(LinkKind::Forward);
         }
-        // Without other members, no node can have dropped the records.
+        // Without other members, no node can have dropped this node's instances during the process pause.
         if late_ms <= SUSPENSION_MAX_MS || shared.is_single_node() {
-            // Heartbeats could not be received during the suspension.
+            // Heartbeats could not be received while this process was paused.
             shared.registry.renew_deadlines(now_ms);
             return false;
         }
@@ -690,7 +690,7 @@ impl Discovery {
         }
     }
 
-    /// Writes the high-water mark. Blocks.
+    /// Writes a higher upper bound for the logical timestamps to disk. Blocks.
     fn renew_watermark(&self, known: RestartInfo) {
         self.in_use_recorded.store(known.in_use, Ordering::Relaxed);
         self.lock_watermark().renew(known);
@@ -702,7 +702,7 @@ impl Discovery {
         self.save_now();
     }
 
-    /// Publishes events and wakes the sending task.
+    /// Publishes the registry's change events, and wakes the task that replicates changes to peers.
     pub(super) fn publish_events(&self, shared: &mut DiscoveryState) {
         let events = shared.registry.take_events();
         if events.is_empty() {

@@ -8,12 +8,12 @@ use domain::naming::{Registry, Stamp};
 
 /// Size at which an instance list is reported as oversized. Several SDKs accept at most 4 MiB.
 pub const OVERSIZED_LIST_BYTES: usize = 3 << 20;
-/// Maximum number of reported services. Additional ones are ignored.
+/// Maximum number of services that are reported for an oversized instance list. Additional ones are ignored.
 const SERVICES_MAX: usize = 20;
-/// Number of sweeps without an oversized list after which a changed service is no longer reported.
+/// Number of cache sweeps without an oversized instance list after which a changed service is no longer reported.
 const IDLE_SWEEPS: u8 = 3;
 
-/// The services for which this node has rendered an oversized list.
+/// The services for which this node has rendered an oversized instance list.
 #[derive(Debug, Default)]
 pub(super) struct OversizedServices(BTreeMap<ServiceKey, OversizedList>);
 
@@ -23,12 +23,12 @@ struct OversizedList {
     bytes: usize,
     /// Logical timestamp of the service state that the list reflects.
     content_stamp: Stamp,
-    /// Number of sweeps since the list was rendered.
+    /// Number of cache sweeps since the instance list was rendered.
     idle: u8,
 }
 
 impl OversizedServices {
-    /// Records that a list was rendered. `is_whole` is true if no filter has excluded instances.
+    /// Records that an instance list was rendered. `is_whole` is true if no filter has excluded instances.
     pub(super) fn record(
         &mut self,
         service: &ServiceKey,
@@ -52,7 +52,7 @@ impl OversizedServices {
         }
     }
 
-    /// Removes services whose size is no longer known.
+    /// Stops reporting services that have changed and whose instance list was not rendered recently.
     pub(super) fn sweep(&mut self, registry: &Registry) {
         self.0.retain(|service, wide| {
             wide.idle = wide.idle.saturating_add(1);

@@ -1,4 +1,4 @@
-//! Saves this node's records to a file, so that it can serve reads soon after a restart.
+//! Saves this node's ephemeral instance records to a file, so that it can serve reads soon after a restart.
 //!
 //! After a single node restarts, only its clients know the instances, and they take seconds to notice and register
 //! again (nacos-protocol.md, "Failure handling"; up to 30 s for the Python SDK). This node therefore appends its
@@ -23,11 +23,11 @@ use super::wire;
 use domain::distro::{GRACE_PERIOD_MS, Message};
 use domain::naming::{Batch, Origin, Registry, Revision};
 
-/// Interval between writes on a single node.
+/// Interval at which a standalone node saves its instance records to disk.
 const SINGLE_NODE_SAVE_INTERVAL: Duration = Duration::from_millis(100);
-/// Interval between writes in a cluster. In a cluster the file is only needed if all nodes stop at the same
-/// time. A longer interval combines more changes of the same record, which saves a tenth of a registration's
-/// CPU.
+/// Interval at which a cluster member saves its instance records. In a cluster the file is only needed if all nodes
+/// stop at the same time. A longer interval combines more changes of the same record, which saves a tenth of a
+/// registration's CPU.
 const CLUSTER_SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Polling interval while there are no known changes.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -41,25 +41,25 @@ const RESTORE_BATCHES_PER_LOCK: usize = 16;
 const REWRITE_SLACK_BYTES: u64 = 4 << 20;
 /// Retry delay after a disk error, in milliseconds.
 const RETRY_DELAY_MS: u64 = 10_000;
-/// Maximum age of saved records, in milliseconds. Older ones are ignored.
+/// Maximum age of saved instance records, in milliseconds. Older ones are ignored.
 const DOWNTIME_MAX_MS: u64 = 600_000;
 
-/// Changes saved by the previous run, in order. Empty once they were restored or have become obsolete.
+/// Instance changes saved before the restart, in order. Empty once they were restored or have become obsolete.
 pub(super) type SavedRecords = std::collections::VecDeque<Batch>;
 
-/// Writes this node's records to the file.
+/// Saves this node's ephemeral instance records to a file, for use after a restart.
 #[derive(Debug)]
 pub(super) struct RecordFileWriter {
     path: PathBuf,
-    /// `None` before the first write and after an error.
+    /// The open file; `None` before the first write and after an error.
     file: Option<FrameFile>,
-    /// The run of this node whose changes are in the file.
+    /// Identifies the node and process whose instance changes are in the file.
     origin: Option<Origin>,
     /// The latest revision up to which the file contains all changes.
     saved_revision: Revision,
     /// Size of the file after the last rewrite, in bytes.
     rewritten_bytes: u64,
-    /// Number of changes in the file that were written by this run.
+    /// Number of instance changes that this process has written to the file.
     changes: usize,
     /// Deadline for rewriting the file, in monotonic milliseconds. The saved changes of the previous run are no longer
     /// needed by then.
@@ -230,7 +230,7 @@ fn append_batch(file: &mut FrameFile, batch: Batch) -> io::Result<()> {
 }
 
 impl Discovery {
-    /// Writes this node's changes to the file; never returns.
+    /// Writes this node's instance changes to disk; never returns.
     ///
     /// # Cancel safety
     /// Changes that were not written yet may be lost.
@@ -272,8 +272,8 @@ impl Discovery {
         }
     }
 
-    /// Restores a portion of the saved records once it is certain that no other node can provide them. Returns true if
-    /// more remain.
+    /// Restores a portion of the saved instance records once it is certain that no other node can provide them.
+    /// Returns true if more remain.
     pub(super) fn restore_saved_records(shared: &mut DiscoveryState, now_ms: u64) -> bool {
         if shared.last_known.is_empty() || shared.distro.is_loading() {
             return false;

@@ -24,8 +24,8 @@ const IDLE_SWEEPS: u8 = 3;
 const RESPONSES_PER_SERVICE_MAX: usize = 16;
 /// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const EVICTION_SCAN_SERVICES: usize = 10_000;
-/// For a service with at least this many instances, the source data of the responses is cached as well. Copying it
-/// costs about 50 ns per instance.
+/// For a service with at least this many instances, the instance snapshot from which responses are rendered is
+/// cached as well. Copying it costs about 50 ns per instance.
 const LARGE_SERVICE_HOSTS: usize = 256;
 /// Rendering this many instances takes about a millisecond. Such lists are rendered outside the registry lock: under
 /// it, they would delay responses for small services by up to 20 ms.
@@ -77,7 +77,7 @@ pub(super) struct ResponseCache {
     by_service: CacheBuckets,
     /// The bucket at which the next eviction scan begins.
     next_bucket: usize,
-    /// Size of all cached responses and their source data.
+    /// Size of all cached responses and the instance snapshots from which they are rendered.
     bytes: usize,
     /// Limits `bytes`. Above the limit the least recently used responses are evicted; the next reader renders them
     /// again.
@@ -119,7 +119,7 @@ impl CacheBuckets {
 struct ServiceResponses {
     /// Logical timestamp of the cached service state.
     content_stamp: Stamp,
-    /// Source data for rendering responses with other filters; only cached for a large service.
+    /// Instance snapshot for rendering responses with other filters; only cached for a large service.
     snapshot: Option<Arc<ServiceSnapshot>>,
     ready: Vec<CachedResponse>,
 }
@@ -321,7 +321,7 @@ impl ResponseCache {
         whole
     }
 
-    /// The result of a job if another reader has rendered it in the meantime.
+    /// The response for a render job, if another reader has rendered it in the meantime.
     pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
         let shown = shown.filter(|shown| shown.content_stamp == job.content_stamp)?;

@@ -1,6 +1,6 @@
-//! Responses to readers and subscribers. Only the lookup of a response, or of its source data, needs the lock.
-//! Rendering takes milliseconds for a large service and is done without the lock, so that it delays only its own
-//! reader.
+//! Instance list responses for queries and subscribers. Only the lookup of a response, or of its source data, needs
+//! the lock. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only
+//! its own reader.
 
 use std::sync::PoisonError;
 

@@ -18,10 +18,11 @@ use domain::naming::ReplicatedNamingValue;
 
 /// Retry delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Maximum number of changes recorded during a read. Above it, the read is discarded and restarted.
+/// Maximum number of naming changes buffered while the state machine is read. Above it, the read is discarded and
+/// restarted.
 const CHANGES_DURING_READ_MAX: usize = 10_000;
 
-/// Whether the registry contains the replicated state.
+/// Whether the registry has loaded the persistent naming data from the raft state machine.
 #[derive(Debug)]
 pub(super) enum RowLoadState {
     /// The replicated state is loaded.
@@ -33,7 +34,7 @@ pub(super) enum RowLoadState {
 }
 
 impl RowLoadState {
-    /// Records changes that arrive during a read.
+    /// Buffers naming changes that arrive while the state machine is being read.
     fn record(&mut self, changes: &[ReplicatedNamingValue]) {
         let RowLoadState::Reading(missed) = self else {
             return;
@@ -50,7 +51,7 @@ impl RowLoadState {
 #[derive(Debug, Default)]
 pub(super) struct RowLoader {
     in_progress: Option<JoinHandle<()>>,
-    /// Earliest time of the next read.
+    /// Earliest time at which the naming data may be read again.
     next: Option<Instant>,
 }
 
@@ -84,7 +85,8 @@ impl Discovery {
         Ok(())
     }
 
-    /// Starts a read if one is needed and none is in progress. Called regularly.
+    /// Starts loading the naming data from the state machine if necessary, unless a load is in progress. Called
+    /// regularly.
     pub(super) fn read_rows(self: &Arc<Self>, reads: &mut RowLoader) {
         let busy = reads.in_progress.as_ref().is_some_and(|read| !read.is_finished());
         if busy || reads.next.is_some_and(|next| clock::now() < next) {

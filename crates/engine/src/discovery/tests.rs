@@ -625,7 +625,7 @@ async fn single_node_restores_records_after_restart() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
-        // The file was rewritten in the meantime and contains only these instances.
+        // The file of saved instances was rewritten in the meantime, and contains only the remaining instances.
         let node = open_discovery(dir.path());
         node.run_tick();
         assert_eq!(listed_instance_count(&node).await, Ok(1));
@@ -780,7 +780,7 @@ async fn suspended_single_node_resumes_with_its_records() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn disabled_expiry_keeps_instances_but_not_tombstones() {
+async fn disabled_expiry_keeps_instances_but_tombstones_still_expire() {
     let dir = tempfile::tempdir().unwrap();
     let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());

@@ -7,18 +7,18 @@ use storage::{Watermark, WatermarkFile};
 const WATERMARK_LEAD_MS: u64 = 60_000;
 /// The high-water mark is raised when the logical clock is within this many milliseconds of it.
 const WATERMARK_RENEWAL_MARGIN_MS: u64 = 30_000;
-/// The offset between the operation clock and the wall clock is written again when it has changed by more than this
-/// many milliseconds.
+/// The offset between the logical clock for registry writes and the wall clock is written again when it has changed
+/// by more than this many milliseconds.
 const OFFSET_TOLERANCE_MS: u64 = 500;
 
 /// State recovered from the previous run.
 #[derive(Debug)]
 pub(super) struct PreviousRun {
-    /// Writes the high-water mark of this run.
+    /// Persists the upper bound of the logical timestamps that this process assigns.
     pub(super) watermark: TimestampWatermark,
     /// First timestamp for instance lists: the wall clock or the high-water mark, whichever is higher.
     pub(super) floor: u64,
-    /// First timestamp for operations, as if their logical clock had kept running.
+    /// First logical timestamp for registry writes, as if the logical clock had kept running during the downtime.
     pub(super) records_floor: u64,
     /// True if clients of the previous run are expected to register again.
     pub(super) expects_clients: bool,
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn graceful_restarts_do_not_advance_clock() {
+    fn graceful_restarts_do_not_advance_logical_clock() {
         let dir = tempfile::tempdir().unwrap();
         let file = WatermarkFile::in_directory(dir.path());
         let mut wall_ms = 1_000_000;

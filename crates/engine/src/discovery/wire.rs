@@ -230,7 +230,7 @@ fn required_origin_from_wire(origin: Option<pb::Origin>) -> Result<Origin, WireE
 
 fn bucket_from_wire(bucket: u32) -> Result<usize, WireError> {
     let bucket = bucket as usize;
-    let impossible = WireError::InvalidValue("bucket out of range");
+    let impossible = WireError::InvalidValue("Distro hash bucket index is out of range");
     (bucket < BUCKET_COUNT).then_some(bucket).ok_or(impossible)
 }
 
@@ -407,7 +407,7 @@ fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta)
         Some(pb::delta::Written::Tombstone(pb::Tombstone { keep_ms })) => {
             if owner != Owner::Heartbeats {
                 return Err(WireError::InvalidValue(
-                    "a tombstone must not be owned by a connection",
+                    "an instance tombstone must not have a connection ID",
                 ));
             }
             Some(RecordBody::Tombstone { keep_ms })
@@ -542,7 +542,8 @@ fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
         Wire::HoldsEphemeral => OperationResult::WrongKind(Kind::Ephemeral),
         Wire::HoldsPersistent => OperationResult::WrongKind(Kind::Persistent),
         Wire::Full => OperationResult::Full,
-        // Results of newer versions are treated as "not executed", so that the sender executes the operation itself.
+        // Result codes that only newer versions know are treated as "not executed", so that the sender executes the
+        // operation itself.
         Wire::NotHere | Wire::Unknown => OperationResult::NotExecuted,
     };
     let record = match done.word {

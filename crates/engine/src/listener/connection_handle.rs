@@ -48,7 +48,7 @@ pub struct ConnectionHandle {
     unblocked: Notify,
     /// Identifies the TLS session, if the connection uses TLS.
     channel: OnceLock<ChannelBinding>,
-    /// Whether the remote side uses TLS without the required client certificate. Only nodes may do that.
+    /// Whether the remote side uses TLS without the required client certificate. Only cluster peers may do that.
     is_missing_certificate: AtomicBool,
     /// Whether received data is acknowledged immediately, see [`ConnectionHandle::enable_quick_ack`].
     quick_ack: AtomicBool,
@@ -61,7 +61,7 @@ pub(super) enum ConnectionCommand {
     DisconnectClients = 1,
     /// Disconnect, whether the remote side is a client or a peer.
     DisconnectAll = 2,
-    /// Disconnect soon, for this connection only.
+    /// Close this connection after a short grace period.
     Disconnect = 4,
     /// The authentication state of the connection has changed.
     CheckAuthState = 8,
@@ -100,7 +100,7 @@ impl ConnectionHandle {
         self.channel.get().copied()
     }
 
-    /// Returns whether only nodes may use the connection, because the required client certificate is missing.
+    /// Returns whether only cluster peers may use the connection, because the required client certificate is missing.
     pub(super) fn is_missing_certificate(&self) -> bool {
         self.is_missing_certificate.load(Ordering::Relaxed)
     }

@@ -61,7 +61,8 @@ pub(super) struct ConnectionTask {
     /// Whether only peers may use this connection, because it uses a slot reserved for peers or clients are
     /// being disconnected.
     reserved: bool,
-    /// Whether the connection exceeds the client connection limit and this was not counted yet.
+    /// Whether the connection exceeds the client connection limit and its rejection has not been counted in the
+    /// metrics yet.
     beyond_limit: bool,
     /// Whether only peers may use this connection, because it is plaintext and clients must use TLS.
     pub(super) is_missing_tls: bool,
@@ -116,8 +117,8 @@ impl ConnectionTask {
         task
     }
 
-    /// Serves the connection until it ends. Once a peer has authenticated on it, it is no longer scheduled behind
-    /// clients.
+    /// Serves the connection until it ends. Once a peer has authenticated on it, its task gets priority over client
+    /// tasks.
     pub(super) async fn run(mut self: Box<Self>) {
         let is_peer = poll_fn(|cx| match Pin::new(&mut *self).poll(cx) {
             Poll::Pending if self.is_peer => Poll::Ready(true),
@@ -243,7 +244,7 @@ impl ConnectionTask {
                 }
                 let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
                 self.server
-                    .log_violation(self.connection.remote, "was rejected", &reason);
+                    .log_violation(self.connection.remote, "gRPC connection was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
@@ -257,7 +258,7 @@ impl ConnectionTask {
                 let reason =
                     "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
                 self.server
-                    .log_violation(self.connection.remote, "was rejected", &reason);
+                    .log_violation(self.connection.remote, "gRPC connection was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {
@@ -356,7 +357,7 @@ impl Future for ConnectionTask {
                     } else {
                         this.server.log_violation(
                             this.connection.remote,
-                            "failed with an HTTP/2 protocol error",
+                            "gRPC connection failed with an HTTP/2 protocol error",
                             &error,
                         );
                     }

@@ -73,7 +73,7 @@ async fn only_peers_are_accepted_above_limit() {
 }
 
 #[tokio::test]
-async fn unauthenticated_reserve_connection_is_closed() {
+async fn unauthenticated_connection_in_peer_slot_is_closed() {
     let limits = Limits {
         connections_max: 0,
         peer_reserve: 1,

@@ -35,9 +35,9 @@ pub struct GrpcMetrics {
     pub rejected_requests: AtomicU64,
     /// Requests and stream messages that could not be parsed.
     pub malformed: AtomicU64,
-    /// Clients registered since the start.
+    /// Number of successful client connection setups since the start.
     pub setups: AtomicU64,
-    /// Rejected client registrations.
+    /// Number of rejected client connection setups.
     pub setups_refused: AtomicU64,
     /// Unary requests in progress.
     pub in_flight: AtomicU64,
@@ -150,7 +150,7 @@ impl GrpcMetrics {
         requests.map(|(_, request)| request)
     }
 
-    /// Adds the durations under their Nacos metric names.
+    /// Writes the request durations under the metric names that Nacos uses.
     pub fn render_as_nacos(&self, page: &mut Page) {
         for request in self.used_request_types() {
             let labels = [("requestClass", request.name)];
@@ -158,7 +158,7 @@ impl GrpcMetrics {
         }
     }
 
-    /// Adds the metrics to the page. Request types without any request are omitted, except the first.
+    /// Writes the gRPC metrics. Request types without any request are omitted, except the first.
     pub fn render(&self, page: &mut Page) {
         let load = |count: &AtomicU64| count.load(Relaxed);
         for request in self.used_request_types() {

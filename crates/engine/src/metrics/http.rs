@@ -92,7 +92,7 @@ impl HttpMetrics {
         self.routes.iter().filter(is_used)
     }
 
-    /// Adds the durations under their Nacos metric names.
+    /// Writes the request durations under the metric names that Nacos uses.
     pub fn render_as_nacos(&self, page: &mut Page) {
         for route in self.used_routes() {
             let labels = [("method", route.method), ("uri", route.path)];
@@ -100,7 +100,7 @@ impl HttpMetrics {
         }
     }
 
-    /// Adds the metrics to the page. Routes without any request are omitted.
+    /// Writes the HTTP metrics. Routes without any request are omitted.
     pub fn render(&self, page: &mut Page) {
         for route in self.used_routes() {
             for (count, class) in route.classes.iter().zip(["1xx", "2xx", "3xx", "4xx", "5xx"]) {

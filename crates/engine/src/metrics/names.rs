@@ -60,7 +60,7 @@ families! {
     HTTP_ACCEPT_ERRORS = Counter "rnacos_http_accept_errors_total" "HTTP connections that could not be accepted, for example because file descriptors ran out.";
     HTTP_PANICS = Counter "rnacos_http_panics_total" "HTTP requests whose handler panicked. They returned status 500.";
     GRPC_REQUESTS = Counter "rnacos_grpc_requests_total" "Completed unary gRPC requests, by type and result.";
-    GRPC_DURATION = Histogram "rnacos_grpc_request_duration_seconds" "Time from receiving the complete request to completing the response, by type.";
+    GRPC_DURATION = Histogram "rnacos_grpc_request_duration_seconds" "Time from receiving the complete request to completing the response, by gRPC request type.";
     GRPC_IN_FLIGHT = Gauge "rnacos_grpc_requests_in_flight" "Unary gRPC requests being served.";
     GRPC_CONNECTIONS = Gauge "rnacos_grpc_connections" "Open connections on the gRPC port, by kind: registered clients, peers, and others.";
     GRPC_ACCEPTED = Counter "rnacos_grpc_connections_accepted_total" "Connections accepted on the gRPC port.";
@@ -79,7 +79,7 @@ families! {
     GRPC_DETECTION_CLOSES = Counter "rnacos_grpc_detection_closes_total" "Client connections closed because the client did not respond to a probe, or stopped reading.";
     GRPC_RESETS = Counter "rnacos_grpc_resets_total" "Clients asked to reconnect to another node.";
     RAFT_TERM = Gauge "rnacos_raft_term" "Current term.";
-    RAFT_ROLE = Gauge "rnacos_raft_role" "1 for the current role of this node, 0 for the other roles.";
+    RAFT_ROLE = Gauge "rnacos_raft_role" "1 for the current raft role of this node, 0 for the other roles.";
     RAFT_LEADER = Gauge "rnacos_raft_leader" "Node ID of the leader, or 0 if no leader is known.";
     RAFT_LAST = Gauge "rnacos_raft_last_index" "Index of the last log entry.";
     RAFT_DURABLE = Gauge "rnacos_raft_durable_index" "Index of the last log entry persisted on this node.";
@@ -87,8 +87,8 @@ families! {
     RAFT_APPLIED = Gauge "rnacos_raft_applied_index" "Index of the last log entry that this node has applied.";
     RAFT_BASE = Gauge "rnacos_raft_base_index" "Index of the last log entry that this node has removed by compaction.";
     RAFT_UNCOMMITTED = Gauge "rnacos_raft_uncommitted_bytes" "Bytes of log entries that this leader has appended but not yet committed.";
-    RAFT_MEMBERS = Gauge "rnacos_raft_members" "Members of the cluster, by kind.";
-    REPLICA_STATE = Gauge "rnacos_replica_state" "1 for the state of this node: starting, current, lagging or isolated.";
+    RAFT_MEMBERS = Gauge "rnacos_raft_members" "Members of the cluster, by kind (`voter` or `other`).";
+    REPLICA_STATE = Gauge "rnacos_replica_state" "Replication state of this node (starting, current, lagging or isolated): 1 for the active state, 0 for the others.";
     CLOCK_MISMATCH = Gauge "rnacos_clock_mismatch" "Clock skew of this node. 1: more than 60 s from a member, and no majority agrees on the time. 2: more than 60 s from a majority. Otherwise 0.";
     RAFT_SUSPECT = Gauge "rnacos_raft_suspect" "1 while this node may have lost part of its log. It does not count toward a quorum during that time.";
     RAFT_CONFLICT = Gauge "rnacos_raft_conflict" "1 while this node has committed entries that the leader does not have. See the server log for details.";
@@ -105,8 +105,8 @@ families! {
     RAFT_PEER_SNAPSHOT = Gauge "rnacos_raft_peer_takes_snapshot" "1 while a snapshot is being sent to a peer (leader only).";
     STATE_DIFFERS = Gauge "rnacos_state_differs" "Members whose data differs from that of this node at the same log index.";
     STATE_COMPARED = Gauge "rnacos_state_compared_timestamp_seconds" "Unix time at which this node last compared its data with another member. 0: never.";
-    PEER_CONNECTED = Gauge "rnacos_peer_connected" "1 while connected to a peer, by lane: control (heartbeats, votes, acknowledgements), log, bulk (snapshots, \
-         connected on demand).";
+    PEER_CONNECTED = Gauge "rnacos_peer_connected" "1 while connected to a peer, by lane (connection type): control (heartbeats, votes, \
+         acknowledgements), log, bulk (snapshots, connected on demand).";
     PEER_QUEUE = Gauge "rnacos_peer_queue_bytes" "Bytes waiting to be sent to a peer, by lane (connection type).";
     PEER_SENT_MESSAGES = Counter "rnacos_peer_sent_messages_total" "Messages sent to a peer, by lane (connection type).";
     PEER_SENT_BYTES = Counter "rnacos_peer_sent_bytes_total" "Bytes sent to a peer, by lane (connection type).";
@@ -136,26 +136,26 @@ families! {
     LOG_FAILED = Gauge "rnacos_log_failed" "1 after a write or fsync of the raft log has failed. The node then becomes read-only and shuts down.";
     LOG_SYNCS = Counter "rnacos_log_syncs_total" "Fsyncs of the raft log.";
     LOG_SYNC_DURATION = Histogram "rnacos_log_sync_duration_seconds" "Time to write and fsync a batch of log entries.";
-    LOG_BATCH = Histogram "rnacos_log_batch_entries" "Log entries in one synced batch.";
+    LOG_BATCH = Histogram "rnacos_log_batch_entries" "Log entries written per fsync of the raft log.";
     LOG_ENTRIES = Counter "rnacos_log_entries_total" "Log entries written and synced.";
     LOG_BYTES = Counter "rnacos_log_bytes_total" "Bytes of log entries written and synced.";
     LOG_MARKS = Counter "rnacos_log_mark_writes_total" "Writes to the `mark` file, which records the last synced position of the raft log.";
     BACKUP_TIME = Gauge "rnacos_backup_last_success_timestamp_seconds" "Unix time at which the last successful scheduled backup of this node started (RNACOS_BACKUP_DIR). 0: none \
          yet. NaN: scheduled backups are disabled.";
-    FOLLOW_LAG = Gauge "rnacos_follow_lag_seconds" "Time since the last full comparison of this cluster with the remote registry. NaN: sync is not configured, \
-         or is paused.";
-    FOLLOW_COPIES = Gauge "rnacos_follow_copies" "Instances copied by sync, in this cluster and in the remote registry.";
-    FOLLOW_WAITING = Gauge "rnacos_follow_waiting_removals" "Deletions in one registry that are not yet synced to the other.";
+    FOLLOW_LAG = Gauge "rnacos_follow_lag_seconds" "Time since registry sync (live migration) last fully compared this cluster with the remote \
+         registry. NaN: sync is not configured, or is paused.";
+    FOLLOW_COPIES = Gauge "rnacos_follow_copies" "Instances mirrored by registry sync (live migration), by `side`: `here` (into this cluster) or `there` (into the remote registry).";
+    FOLLOW_WAITING = Gauge "rnacos_follow_waiting_removals" "Deletions that registry sync (live migration) has not yet propagated between this cluster and the remote registry.";
     WEBHOOKS_STOPPED = Gauge "rnacos_webhooks_stopped" "Webhooks that the server has disabled because no delivery succeeded for a day.";
-    FOLLOW_STALE = Gauge "rnacos_follow_stale_copies" "Synced instances and read-only configs that may be stale because the remote registry is not responding.";
-    FOLLOW_DIFFERENCES = Gauge "rnacos_follow_differences" "Services and configs for which this cluster and the remote registry have served different data for ten \
-         seconds.";
+    FOLLOW_STALE = Gauge "rnacos_follow_stale_copies" "Instances and read-only configs mirrored from a remote registry that may be stale because that registry is not responding.";
+    FOLLOW_DIFFERENCES = Gauge "rnacos_follow_differences" "Services and configs for which this cluster and the remote registry that it syncs with have served \
+         different data for at least ten seconds.";
     FOLLOW_STANDSTILL = Gauge "rnacos_follow_standstill_seconds" "Time for which sync with the remote registry has been stalled. 0 if less than five seconds.";
-    FOLLOW_HALTED = Gauge "rnacos_follow_halted" "1 if sync was paused automatically because the remote site was restored or another cluster has taken over.";
+    FOLLOW_HALTED = Gauge "rnacos_follow_halted" "1 if registry sync was paused automatically because the remote cluster was restored from a backup, or another cluster has taken over the sync.";
     BACKUP_FAILURES = Counter "rnacos_backup_failures_total" "Failed scheduled backups of this node.";
     DISK_FREE = Gauge "rnacos_disk_free_bytes" "Free bytes on the data volume.";
     TABLES_DAMAGED = Gauge "rnacos_tables_damaged" "Log and state files of this node that are missing or fail checksum verification.";
-    TABLES_VERIFIED = Gauge "rnacos_tables_verified_timestamp_seconds" "Unix time at which this node last finished verifying the checksums of all its tables. 0: not since startup.";
+    TABLES_VERIFIED = Gauge "rnacos_tables_verified_timestamp_seconds" "Unix time at which this node last finished verifying the checksums of all its LSM table files. 0: not since startup.";
     CONFIGS = Gauge "rnacos_configs" "Configs on this node.";
     CONFIG_VARIANTS = Gauge "rnacos_config_variant_keys" "Configs with beta, tag or other gray versions.";
     NAMESPACES = Gauge "rnacos_namespaces" "Namespaces created by users.";
@@ -164,8 +164,8 @@ families! {
     NAMING_SERVICES = Gauge "rnacos_naming_services" "Services shown in service lists: those with at least one instance, and those created by an operator.";
     NAMING_INSTANCES = Gauge "rnacos_naming_instances" "Instances of all services, including unhealthy and disabled ones.";
     NAMING_OWN_RECORDS = Gauge "rnacos_naming_own_records" "Instance records that this node has written, including deregistrations.";
-    NAMING_KEPT = Gauge "rnacos_naming_kept_instances" "Instances that this node retains after their proxy has failed, until their clients register again \
-         (RNACOS_NAMING_KEEP_LOST).";
+    NAMING_KEPT = Gauge "rnacos_naming_kept_instances" "Instances that this node retains after the proxy in front of their clients has failed, until their \
+         clients register again (RNACOS_NAMING_KEEP_LOST).";
     NAMING_COPIES = Gauge "rnacos_naming_copies" "Instance records replicated from other nodes.";
     NAMING_ANSWER_BYTES = Gauge "rnacos_naming_answer_bytes" "Bytes of cached instance list responses.";
     NAMING_WIDE_LIST = Gauge "rnacos_naming_wide_list_bytes" "Size of each instance list of 3 MiB or more that clients of this node have read, by namespace and service.";
@@ -208,9 +208,9 @@ families! {
          the clients.";
     BUSIEST_CLIENT = Gauge "rnacos_busiest_client_requests_per_second" "Requests per second of the busiest client in the last full minute. `rnacos clients` shows the client.";
     PRESSURE = Gauge "rnacos_pressure" "1 while this node is overloaded and may throttle its busiest clients. Otherwise 0.";
-    DELAYED = Counter "rnacos_requests_delayed_total" "Delayed requests, by reason: `pressure` (overload), `limit` (a client limit), or `expensive` (waiting for a \
-         slot for an expensive read). `observed` counts those that a limit would delay. `rnacos clients` lists the \
-         clients.";
+    DELAYED = Counter "rnacos_requests_delayed_total" "Delayed requests, by reason: `pressure` (overload), `limit` (a client limit), or `expensive` \
+         (waiting for a slot for an expensive read). `observed` counts requests that a limit would delay if \
+         it were enforced. `rnacos clients` lists the clients.";
     SHED = Counter "rnacos_requests_shed_total" "Requests and connections rejected with 503 because they would have waited too long, by the same reasons as \
          delayed requests.";
     LOG_LINES_DROPPED = Counter "rnacos_log_lines_dropped_total" "Log lines dropped because standard error was blocked.";

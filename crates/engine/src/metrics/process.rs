@@ -8,7 +8,7 @@ use super::names;
 use super::render::Page;
 use crate::platform::{self, read_kernel_file};
 
-/// Adds CPU time, memory, threads and file descriptors to the page.
+/// Writes the process metrics: CPU time, memory, threads and file descriptors.
 pub fn render(page: &mut Page) {
     let (Some(stat), Some((page_bytes, ticks))) = (ProcessStat::read(), platform::kernel_units()) else {
         return;

@@ -10,7 +10,7 @@ use super::render::Page;
 /// Counters of notifications about changed configs.
 #[derive(Debug, Default)]
 pub struct ConfigPushMetrics {
-    /// Changed configs reported in responses, including those found by the initial comparison.
+    /// Number of config changes reported to listeners, including those found by the MD5 comparison of a listen request.
     pub notifications: AtomicU64,
     /// Listeners rejected because a limit was reached.
     pub refused: AtomicU64,
@@ -19,7 +19,7 @@ pub struct ConfigPushMetrics {
 }
 
 impl ConfigPushMetrics {
-    /// Adds the metrics to the page.
+    /// Writes the config push metrics in the Prometheus text format.
     pub fn render(&self, page: &mut Page) {
         page.add_integer(&names::PUSH_NOTIFICATIONS, &[], self.notifications.load(Relaxed));
         page.add_integer(&names::PUSH_REFUSED, &[], self.refused.load(Relaxed));
@@ -91,7 +91,7 @@ impl NamingPushMetrics {
         }
     }
 
-    /// Adds the metrics to the page.
+    /// Writes the service push metrics in the Prometheus text format.
     pub fn render(&self, page: &mut Page) {
         for (count, result) in [(&self.succeeded, "acked"), (&self.failed, "failed")] {
             page.add_integer(&names::NAMING_PUSHES, &[("result", result)], count.load(Relaxed));

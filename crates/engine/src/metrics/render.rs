@@ -16,7 +16,7 @@ pub struct Page {
 }
 
 impl Page {
-    /// Creates an empty page.
+    /// Creates a writer without any metrics.
     pub fn new() -> Page {
         Page {
             text: String::with_capacity(16 << 10),
@@ -68,7 +68,7 @@ impl Page {
         self.write_sample(family.name, "_count", labels, None, count as f64);
     }
 
-    /// Returns the text of the page.
+    /// Returns the metrics in the Prometheus text format.
     pub fn finish(self) -> String {
         self.text
     }
@@ -142,7 +142,7 @@ mod tests {
 # HELP rnacos_raft_term Current term.
 # TYPE rnacos_raft_term gauge
 rnacos_raft_term 3
-# HELP rnacos_raft_role 1 for the current role of this node, 0 for the other roles.
+# HELP rnacos_raft_role 1 for the current raft role of this node, 0 for the other roles.
 # TYPE rnacos_raft_role gauge
 rnacos_raft_role{role=\"leader\"} 1
 rnacos_raft_role{role=\"a\\\"b\\\\c\\n\"} 0

@@ -36,7 +36,7 @@ impl StopSignals {
     }
 }
 
-/// Windows has no SIGHUP.
+/// Stub for the SIGHUP handler, since Windows has no SIGHUP.
 #[derive(Debug)]
 pub struct HangupSignal;
 
@@ -46,7 +46,7 @@ impl HangupSignal {
         Ok(HangupSignal)
     }
 
-    /// Never completes.
+    /// Never completes: Windows has no SIGHUP.
     pub async fn next(&mut self) {
         std::future::pending().await
     }
@@ -103,12 +103,12 @@ pub fn chown_to_directory_owner(_: &Path, _: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Windows files have no Unix mode.
+/// Always false: Windows files have no Unix mode.
 pub fn is_accessible_by_others(_: &Metadata) -> bool {
     false
 }
 
-/// Windows files have no Unix mode.
+/// Always false: Windows files have no Unix mode.
 pub fn is_executable(_: &Metadata) -> bool {
     false
 }

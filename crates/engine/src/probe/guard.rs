@@ -7,13 +7,13 @@ use domain::model::Subnet;
 
 /// Cloud metadata services, which give credentials to any process on the machine. Link-local ones are rejected anyway.
 const CLOUD_METADATA_ADDRESSES: [IpAddr; 4] = [
-    // Alibaba Cloud
+    // Metadata service of Alibaba Cloud.
     IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
-    // Oracle Cloud
+    // Metadata service of Oracle Cloud.
     IpAddr::V4(Ipv4Addr::new(192, 0, 0, 192)),
-    // Azure
+    // Platform service (WireServer) of Azure.
     IpAddr::V4(Ipv4Addr::new(168, 63, 129, 16)),
-    // AWS
+    // IPv6 metadata service of AWS.
     IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254)),
 ];
 
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn local_link_local_and_metadata_addresses_are_rejected_in_all_forms() {
+    fn loopback_link_local_and_metadata_addresses_are_rejected_in_all_notations() {
         let guard = AddressGuard::default();
         for rejected in [
             "127.0.0.1",

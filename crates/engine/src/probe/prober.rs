@@ -28,7 +28,7 @@ const RESPONSE_BYTES_MAX: usize = 512;
 /// Identifies this server to the checked instances.
 const USER_AGENT: &str = concat!("rnacos-check/", env!("CARGO_PKG_VERSION"));
 
-/// Checks instances at addresses that the guard allows.
+/// Runs health checks of instances, at the addresses that the [`AddressGuard`] allows.
 #[derive(Clone, Debug)]
 pub struct Prober {
     /// Decides which addresses may be contacted.
@@ -52,7 +52,7 @@ impl Prober {
         }
     }
 
-    /// Checks an instance.
+    /// Runs one health check of an instance.
     ///
     /// # Cancel safety
     /// Dropping the future closes the connection; the check then has no result.

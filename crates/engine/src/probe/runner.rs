@@ -18,7 +18,7 @@ use crate::clock;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Checker, ReplicatedNamingValue};
 
-/// Maximum number of concurrent checks on a node. Additional ones wait.
+/// Maximum number of concurrent health checks on a node. Additional ones wait.
 pub const CONCURRENT_CHECKS_MAX: usize = 64;
 /// Interval at which the schedule is polled if nothing is due.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// detects them again.
 const PENDING_CHANGES_MAX: usize = 65_536;
 
-/// Which checks an operator allows.
+/// The kinds of health checks that the operator has enabled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AllowedChecks {
     /// No checks. Instances keep the health with which they were registered.
@@ -45,15 +45,15 @@ pub type ReportHealthChanges =
 
 /// Arguments of [`ProbeRunner::new`].
 pub struct ProbeRunnerParts {
-    /// Which checks are allowed.
+    /// The kinds of health checks that are enabled.
     pub allowed: AllowedChecks,
-    /// Runs the checks.
+    /// Performs the TCP and HTTP health checks.
     pub prober: Arc<Prober>,
     /// True for services that this node is responsible for.
     pub is_responsible: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
-    /// Writes health changes to the log.
+    /// Writes changes of instance health to the raft log.
     pub report: ReportHealthChanges,
-    /// Maximum number of changes in one report.
+    /// Maximum number of health changes in one raft proposal.
     pub report_max: usize,
 }
 
@@ -74,10 +74,10 @@ impl fmt::Debug for ProbeRunner {
     }
 }
 
-/// Checks and reports in progress.
+/// Health checks, and raft proposals of health changes, that are in progress.
 struct ProbeTasks {
     checks: JoinSet<(Probe, ProbeResult)>,
-    /// Changes that are not reported yet, the newest for each instance.
+    /// Health changes that were not proposed to the raft log yet: the newest for each instance.
     waiting: BTreeMap<InstanceKey, bool>,
     reporting: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
@@ -123,7 +123,8 @@ impl ProbeRunner {
         }
     }
 
-    /// Replaces all entries with the current replicated state, at startup or after a snapshot.
+    /// Replaces all instances and health check settings with those of the state machine, at startup or after a
+    /// snapshot.
     pub fn replace_all(&self, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
         if self.is_disabled() {
             return;
@@ -142,7 +143,7 @@ impl ProbeRunner {
         }
     }
 
-    /// The last checks that this node ran for these instances, each with its age.
+    /// The latest health checks that this node ran for these instances, each with its age.
     pub fn last_checks(&self, places: &[InstanceKey]) -> Vec<Option<(Duration, LastCheck)>> {
         let (now_ms, plan) = (self.now_ms(), self.lock());
         let last = places.iter().map(|place| {
@@ -185,7 +186,7 @@ impl ProbeRunner {
         }
     }
 
-    /// Starts the checks that are due, up to the limit. Returns the time of the next call.
+    /// Starts the health checks that are due, up to the concurrency limit. Returns the time of the next call.
     fn start_due_checks(&self, work: &mut ProbeTasks) -> Instant {
         let mut plan = self.lock();
         let now_ms = self.now_ms();
@@ -237,7 +238,8 @@ impl ProbeRunner {
         }
     }
 
-    /// Reports all pending changes in one batch, unless a report is in progress. Batches therefore grow under load.
+    /// Proposes all pending health changes in one batch, unless a proposal is in progress. Batches therefore grow
+    /// under load.
     fn start_report(&self, work: &mut ProbeTasks) {
         if work.reporting.is_some() || work.waiting.is_empty() {
             return;

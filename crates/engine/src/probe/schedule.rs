@@ -20,7 +20,7 @@ const OWNERSHIP_RECHECK_MS: u64 = 5_000;
 /// Identifies an instance.
 pub type InstanceKey = (ServiceKey, Endpoint);
 
-/// Why a check has failed.
+/// Why a health check has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckFailure {
     /// The connection was refused.
@@ -51,7 +51,7 @@ pub struct LastCheck {
     pub failures: u32,
 }
 
-/// Result of a check.
+/// Result of a health check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeResult {
     /// The instance responded as expected.
@@ -69,14 +69,14 @@ pub enum ProbeResult {
     Skipped,
 }
 
-/// A check that is due.
+/// A health check that is due.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {
     /// The instance to check.
     pub instance: InstanceKey,
     /// Port to contact.
     pub port: u16,
-    /// Kind of check.
+    /// Type and settings of the health check.
     pub checker: Arc<Checker>,
     /// Distinguishes this check from others of the same instance.
     pub number: u64,
@@ -87,7 +87,7 @@ pub struct Probe {
 pub struct ProbeSchedule {
     clusters: BTreeMap<(ServiceKey, Arc<str>), ClusterCheckSettings>,
     instances: BTreeMap<InstanceKey, CheckedInstance>,
-    /// Checks by due time and sequence number. An entry is stale if its instance has a different number.
+    /// Checks by due time and sequence number. An entry is stale if its instance has a different sequence number.
     due: BTreeMap<(u64, u64), InstanceKey>,
     /// The last sequence number assigned.
     newest: u64,
@@ -104,12 +104,12 @@ struct ClusterCheckSettings {
 
 #[derive(Debug)]
 struct CheckedInstance {
-    /// Health in the replicated state.
+    /// Health status of the instance as stored in the raft state machine.
     healthy: bool,
     /// The last result, and how many consecutive checks had it.
     consecutive_results: (bool, u8),
-    /// Moving average of the response time within the bounds of the checker, in milliseconds. It is also the interval
-    /// between checks.
+    /// Moving average of the response time clamped to the interval range of the check type, in milliseconds. It is
+    /// also the interval between checks.
     average_response_ms: u64,
     /// Sequence number of the check that is due or in progress.
     number: u64,
@@ -211,7 +211,7 @@ impl ProbeSchedule {
         }
     }
 
-    /// Replaces all entries with the current replicated state.
+    /// Replaces all instances and health check settings with those of the state machine.
     pub fn replace_all(&mut self, now_ms: u64, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
         self.clusters.clear();
         self.instances.clear();
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn three_equal_results_change_health_until_replicated() {
+    fn health_change_needs_three_equal_results_and_is_reported_until_committed() {
         let mut plan = ProbeSchedule::default();
         plan.apply_change(0, &instance_change(1, Some(true)));
         let (at_ms, probe) = take_next_check(&mut plan);
@@ -592,7 +592,7 @@ mod tests {
     }
 
     #[test]
-    fn first_checks_are_spread() {
+    fn first_checks_are_spread_over_time() {
         let mut plan = ProbeSchedule::default();
         for port in 0..1_000 {
             plan.apply_change(0, &instance_change(port, Some(true)));

@@ -175,7 +175,7 @@ async fn unresponsive_instance_is_unhealthy() {
     );
 }
 
-/// A host name is treated like its address and cannot bypass the guard.
+/// A host name is checked by its resolved address, so it cannot bypass the address restrictions.
 #[tokio::test]
 async fn guard_checks_resolved_address() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");

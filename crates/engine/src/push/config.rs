@@ -24,7 +24,7 @@ use domain::state::Event;
 /// the same lock.
 pub(super) const WATCHES_PER_LOCK: usize = 256;
 
-/// Number of watchers that are marked dirty before the task yields.
+/// Number of listening clients that are notified before the task yields.
 const WATCHERS_MARKED_PER_YIELD: usize = 1_024;
 
 /// Error: the memory budget for watches is exhausted.
@@ -38,7 +38,7 @@ pub struct ConfigPush {
     shared: Mutex<ConfigListeners>,
     /// Wakes the task that notifies listeners.
     changed: Notify,
-    /// Sequence number of the last change that a [`NewClient`] must be notified of.
+    /// Sequence number of the latest config change, for clients that have not registered their listeners yet.
     last_change_sequence: watch::Sender<u64>,
     /// Metrics of config notifications.
     pub metrics: ConfigPushMetrics,
@@ -51,12 +51,12 @@ pub(super) struct ConfigListeners {
     pub(super) listeners: Listeners<ConfigKey, ClientConfigVersion, Arc<ConfigWatcher>>,
     /// Number of clients that are waiting in a long poll.
     pub(super) long_polls: usize,
-    /// Recent changes, for clients that connect after them.
+    /// Recent config changes, for clients that connect shortly afterwards.
     pub(super) recent: RecentChanges,
-    /// Watched configs that have changed and whose clients have not been marked dirty yet. There is at most one entry
+    /// Watched configs that have changed and whose clients have not been notified yet. There is at most one entry
     /// for each watched config.
     due: HashMap<ConfigKey, PendingConfigChange>,
-    /// Set if the entire state was replaced, so that every client has to compare all its configs.
+    /// Set if a snapshot has replaced the state machine, so that every client has to compare all its configs.
     reloaded: Option<Instant>,
 }
 
@@ -100,8 +100,8 @@ impl ConfigPush {
         Arc::new(push)
     }
 
-    /// Records changes. Called on the applier's thread, in log order, after readers can see the changes. Takes a short
-    /// lock and never waits.
+    /// Records config changes. Called on the applier's thread, in log order, after readers can see the changes.
+    /// Takes a short lock and never waits.
     pub fn on_change(&self, events: Vec<Event>) {
         let now = clock::now();
         let mut shared = self.lock();
@@ -201,7 +201,7 @@ impl ConfigPush {
         });
     }
 
-    /// Sets a dirty mark for all clients that watch a config and are affected by the change.
+    /// Flags a config as changed for all clients that watch it and are affected by the change.
     ///
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already

@@ -1,4 +1,4 @@
-//! A waiting client and its changed configs.
+//! A client that listens to configs, and the configs that have changed for it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,18 +11,18 @@ use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};
 
-/// A waiting client, with dirty marks for the watches that have changed since it last checked.
+/// A client that listens to configs, with dirty flags for the configs that have changed since it last checked.
 #[derive(Debug, Default)]
 pub struct ConfigWatcher {
     /// ID of the gRPC connection; empty for a long poll.
     id: Box<str>,
     /// Address of the client.
     ip: Box<str>,
-    /// Tag of the client.
+    /// The client's tag, which selects tag gray versions of configs.
     tag: Mutex<Option<Box<str>>>,
     /// Labels that the client has sent for its connection.
     labels: Option<Arc<ClientLabels>>,
-    /// Versions that the client has received and not reported yet.
+    /// MD5s of the configs that the client has fetched but not yet sent in a listen request.
     received: Mutex<BTreeMap<Slot, Md5>>,
     marks: DirtyMarks<Slot>,
 }
@@ -74,7 +74,7 @@ impl ConfigWatcher {
         })
     }
 
-    /// Records that the client has received a version that it will report later; `None` once it has reported it.
+    /// Records the MD5 of a config that the client has fetched; `None` once it has sent that MD5 in a listen request.
     pub fn set_received_version(&self, slot: Slot, md5: Option<Md5>) {
         let mut received = self.lock_received_versions();
         match md5 {
@@ -83,7 +83,7 @@ impl ConfigWatcher {
         };
     }
 
-    /// The version that the client has, given the one that it last reported.
+    /// The MD5 of the config content that the client has, given the MD5 in its last listen request.
     pub(super) fn effective_version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
         self.lock_received_versions()
             .get(&slot)
@@ -102,7 +102,7 @@ impl ConfigWatcher {
         self.marks.mark_all(since);
     }
 
-    /// Waits until a watched config changes, and takes the dirty marks.
+    /// Waits until a watched config changes, and returns and clears the set of changed configs.
     ///
     /// # Cancel safety
     /// Same as [`DirtyMarks::wait_for_changes`].

@@ -1,4 +1,4 @@
-//! Dirty marks that show a waiting task which items to check again.
+//! Dirty flags that show a client's task which configs or services have changed.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,15 +6,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// Dirty marks of one waiting client. The pusher sets them, and the client's task takes them. Marking the same item
-/// twice results in one mark, so their number is bounded by the client's watches, even if the client is slow.
+/// The watched items that have changed for one client. The push task adds items, and the client's task takes them.
+/// An item is stored only once, so the set is bounded by the client's watches, even if the client is slow.
 #[derive(Debug)]
 pub struct DirtyMarks<K> {
     due: Mutex<Option<MarkedItems<K>>>,
     woken: Notify,
 }
 
-/// Items that have to be checked again.
+/// Watched configs or services that have changed, and that the client's task must read again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkedItems<K> {
     /// The items that are marked dirty.
@@ -69,21 +69,21 @@ impl<K: Ord> DirtyMarks<K> {
         self.woken.notify_one();
     }
 
-    /// Waits for marks and takes them. Only one task may call this at a time.
+    /// Waits until an item is dirty, and takes all dirty items. Only one task may call this at a time.
     ///
     /// # Cancel safety
-    /// Nothing is lost if the future is dropped: marks are taken in the poll that returns them.
+    /// Nothing is lost if the future is dropped: items are taken in the poll that returns them.
     pub async fn wait_for_changes(&self) -> MarkedItems<K> {
         loop {
             if let Some(due) = self.take() {
                 return due;
             }
-            // If a mark was set since `take`, its notification is stored and this returns immediately.
+            // If an item became dirty since `take`, its notification is stored and this returns immediately.
             self.woken.notified().await;
         }
     }
 
-    /// Returns and clears the dirty marks.
+    /// Returns and clears the set of dirty items.
     pub fn take(&self) -> Option<MarkedItems<K>> {
         self.lock().take()
     }
@@ -102,7 +102,7 @@ mod tests {
     use crate::clock;
 
     #[tokio::test(start_paused = true)]
-    async fn marks_coalesce_and_keep_oldest_time() {
+    async fn repeated_changes_coalesce_and_keep_oldest_time() {
         let marks = DirtyMarks::default();
         let early = clock::now();
         let late = early + Duration::from_secs(1);
@@ -122,14 +122,14 @@ mod tests {
                 since: early
             }
         );
-        // A leftover notification for marks that were already taken causes one spurious wake-up, which
+        // A leftover notification for dirty items that were already taken causes one spurious wake-up, which
         // callers do not see.
         let nothing = tokio::time::timeout(Duration::from_secs(60), marks.wait_for_changes()).await;
         assert!(nothing.is_err());
     }
 
     #[tokio::test]
-    async fn mark_wakes_waiting_task() {
+    async fn dirty_item_wakes_waiting_task() {
         let marks = DirtyMarks::default();
         let (due, ()) = tokio::join!(marks.wait_for_changes(), async { marks.mark(0, clock::now()) });
         assert_eq!(due.selection, ItemSelection::Some([0].into()));

@@ -10,7 +10,8 @@ use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
 use domain::model::GroupedKey;
 use domain::seeded::{self, Bug};
 
-/// Maximum number of created or deleted names waiting to be processed. Above it, every client compares all names.
+/// Maximum number of created or deleted configs or services waiting to be processed. Above it, every client
+/// recomputes all its pattern matches.
 const PENDING_NAMES_MAX: usize = 100_000;
 
 /// The patterns that clients of this node watch.
@@ -24,7 +25,7 @@ pub struct FuzzyPush<K> {
 
 #[derive(Debug)]
 struct PendingFuzzyChanges<K> {
-    /// For each name whether it exists, according to the latest event.
+    /// Whether each config or service exists, according to its latest event.
     keys: HashMap<K, bool>,
     everything: bool,
 }
@@ -39,9 +40,9 @@ pub struct FuzzyWatcher<K> {
 /// The changes that a client has to process; see [`FuzzyWatcher`].
 #[derive(Debug, PartialEq, Eq)]
 pub struct FuzzyWatcherChanges<K> {
-    /// Names that were created or deleted.
+    /// Configs or services that were created or deleted.
     pub keys: BTreeSet<K>,
-    /// True if all names have to be compared, because the state was replaced.
+    /// True if all pattern matches must be recomputed, because the entire state was replaced.
     pub everything: bool,
     /// True if the client has sent a new request that has to be processed.
     pub has_request: bool,
@@ -113,8 +114,8 @@ impl<K: GroupedKey> FuzzyWatcher<K> {
 }
 
 impl<K: GroupedKey> FuzzyPush<K> {
-    /// Records that a name was created or deleted. Called on the applier's thread, in log order, after readers can see
-    /// the change.
+    /// Records that a config or service was created or deleted. Called on the applier's thread, in log order, after
+    /// readers can see the change.
     pub(super) fn on_existence_change(&self, key: K, exists: bool) {
         if self.watchers.load(Relaxed) == 0 || seeded::is_enabled(Bug::FuzzyNeverNotified) {
             return;
@@ -129,13 +130,13 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.changed.notify_one();
     }
 
-    /// Records that the entire state was replaced.
+    /// Records that the entire state was replaced, so that all pattern matches must be recomputed.
     pub(super) fn on_reload(&self) {
         lock(&self.due).everything = true;
         self.changed.notify_one();
     }
 
-    /// Notifies clients of created and deleted names; never returns.
+    /// Notifies clients of created and deleted configs or services; never returns.
     pub(super) async fn run(&self) {
         loop {
             self.changed.notified().await;
@@ -191,12 +192,12 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.lock_index().begin_search(text)
     }
 
-    /// Stores the result of a search.
+    /// Stores the configs or services that a search has found for a pattern.
     pub fn finish_search(&self, text: &str, started: SearchId, keys: Vec<K>) {
         self.lock_index().finish_search(text, started, keys);
     }
 
-    /// The matching names, and whether there are more; `None` if they must be searched for first.
+    /// The names that match a pattern, and whether the list is truncated; `None` if a search must run first.
     pub fn matching_names(&self, text: &str) -> Option<(BTreeSet<K>, bool)> {
         let index = self.lock_index();
         let (keys, is_over) = index.matching_names(text)?;

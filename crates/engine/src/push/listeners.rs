@@ -25,16 +25,17 @@ use slab::Slab;
 use crate::capacity::{Capacity, WatchKind};
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 
-/// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and
-/// the connection's own data. Hash tables that have just doubled in capacity take nearly this much
+/// Memory charged for each additional watch of an already watched config or service, in bytes: both sides of the
+/// index, and the connection's own data. Hash tables that have just doubled in capacity take nearly this much
 /// (`loadtest capacity`).
 pub const WATCH_BYTES: usize = 200;
 
-/// A name that can be watched.
+/// The key of a config or service that clients can watch.
 pub trait WatchedName: GroupedKey {
-    /// The budget that watches of this kind of name are charged to.
+    /// The memory budget for watches of this key type: config listeners or service subscriptions.
     const WATCH_KIND: WatchKind;
-    /// Memory charged for the first watch of a name, in addition to twice the name's length, in bytes.
+    /// Memory charged for the first watch of a config or service, in addition to twice the length of its name, in
+    /// bytes.
     const FIRST_WATCH_BYTES: usize;
 }
 
@@ -48,15 +49,15 @@ impl WatchedName for ServiceKey {
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
-/// A watcher may use at most the remaining budget divided by this number.
+/// A single client may use at most the remaining memory budget for watches divided by this number.
 const WATCHER_QUOTA_DIVISOR: usize = 4;
 
 /// Identifies a registered watcher. The ID may be reused after the watcher was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WatcherId(usize);
 
-/// Identifies a watch of a watcher. The first ones are numbered 0, 1, 2, … in creation order. Numbers of removed
-/// watches are reused.
+/// Identifies one of a client's watches (config listeners or subscriptions). They are numbered 0, 1, 2, … in
+/// creation order. Numbers of removed watches are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub usize);
 
@@ -107,7 +108,7 @@ fn index_to_u32(index: usize) -> u32 {
 struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
-    /// Memory of this watcher's watches if no other watcher shared their names, see
+    /// Memory of this watcher's watches if no other client watched the same configs or services, see
     /// [`Listeners::unshared_watch_bytes`].
     cost_bytes: usize,
 }
@@ -234,12 +235,12 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         self.watchers.try_remove(watcher.0).map(|watcher| watcher.owner)
     }
 
-    /// True if the name has a watcher.
+    /// True if any client watches this config or service.
     pub fn is_watched(&self, name: &K) -> bool {
         self.by_name.contains_key(name)
     }
 
-    /// All watches of a name, each with its watcher and data.
+    /// All watches of a config or service, each with its watcher and data.
     pub fn watches_of_key(&self, name: &K) -> impl Iterator<Item = (&T, Slot, &S)> {
         let key = self.by_name.get(name).map(|key| &self.keys[*key]);
         key.into_iter()
@@ -270,7 +271,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         )
     }
 
-    /// The data of a watch.
+    /// The data stored with a watch, such as the client's config MD5 or cluster filter.
     pub fn watch_data(&self, watcher: WatcherId, slot: Slot) -> Option<&S> {
         let watches = &self.watchers.get(watcher.0)?.watches;
         watches.get(slot.0).map(|watch| &watch.seen)
@@ -305,7 +306,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         self.watchers.len()
     }
 
-    /// Number of watched names.
+    /// Number of distinct configs or services that are watched.
     pub fn key_count(&self) -> usize {
         self.keys.len()
     }
@@ -332,12 +333,12 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         own < self.capacity.watch_bytes_left(K::WATCH_KIND) / WATCHER_QUOTA_DIVISOR
     }
 
-    /// Memory charged for the only watch of a name, in bytes.
+    /// Memory charged for the only watch of a config or service, in bytes.
     pub fn unshared_watch_bytes(name: &K) -> usize {
         K::FIRST_WATCH_BYTES + 2 * name.byte_len()
     }
 
-    /// Memory charged for a watch whose name has this many other watches, in bytes.
+    /// Memory charged for a watch whose config or service has this many other watches, in bytes.
     fn watch_charge_bytes(name: &K, others: usize) -> usize {
         match others {
             0 => Self::unshared_watch_bytes(name),
@@ -363,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn slots_start_at_zero_and_names_are_shared() {
+    fn watch_ids_start_at_zero_and_keys_share_memory() {
         let mut listeners = Listeners::default();
         let (a, b) = (listeners.add_watcher("a"), listeners.add_watcher("b"));
         let (slot, name) = listeners.watch(a, &config_key(1), ClientConfigVersion::Absent);

@@ -59,7 +59,7 @@ pub struct NamingClientInfo {
 pub struct NamingWatcher {
     /// Identity of the client.
     pub client: NamingClientInfo,
-    /// Pending work.
+    /// Pending service pushes and liveness checks for the client.
     pub marks: DirtyMarks<WatcherTask>,
 }
 
@@ -94,7 +94,8 @@ impl NamingPush {
         Arc::new(push)
     }
 
-    /// Records events. Called under the lock of the registry, in order. Takes a short lock and never waits.
+    /// Records service change events. Called under the lock of the registry, in order. Takes a short lock and never
+    /// waits.
     pub fn on_events(&self, events: Vec<RegistryEvent>) {
         let now = clock::now();
         let mut shared = self.lock();
@@ -159,8 +160,8 @@ impl NamingPush {
         }
     }
 
-    /// Sets a dirty mark for all subscribers of a service and returns their number. They are visited as in
-    /// `ConfigPush::mark_watchers`.
+    /// Flags a service as changed for all its subscribers and returns their number. They are visited as in the
+    /// config push.
     async fn mark_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
         let (mut below, mut subscribers) = (usize::MAX, 0);
         while below > 0 {

@@ -16,8 +16,8 @@ use super::config::ConfigPush;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{self, Bug};
 
-/// Maximum number of remembered changes. Above it the oldest are dropped; clients then detect them at their next
-/// comparison.
+/// Maximum number of remembered config changes. Above it the oldest are dropped; clients then detect them at their
+/// next MD5 comparison.
 const CHANGES_MAX: usize = 1_024;
 
 /// Clients are notified of changes up to this long before they connected. It is the longest time for which they are
@@ -33,7 +33,6 @@ pub(super) struct RecentChanges {
 }
 
 impl RecentChanges {
-    /// Records a change.
     pub(super) fn record(&mut self, key: ConfigKey, now: Instant) {
         if self.changes.len() >= CHANGES_MAX {
             self.changes.pop_front();
@@ -42,7 +41,7 @@ impl RecentChanges {
         self.total_recorded += 1;
     }
 
-    /// Sequence number of the last change.
+    /// Sequence number of the latest recorded config change.
     pub(super) fn last_sequence(&self) -> u64 {
         self.total_recorded
     }
@@ -67,11 +66,11 @@ impl RecentChanges {
 pub struct NewClient {
     push: Arc<ConfigPush>,
     namespace: NamespaceId,
-    /// Sequence number of the last change that was processed.
+    /// Sequence number of the last config change that was processed for this client.
     processed_sequence: u64,
     /// The first call of [`NewClient::wait_for_changes`] ignores changes before this time.
     since: Option<Instant>,
-    /// Sequence number of the last change that new clients must be notified of.
+    /// Receives the sequence number of the latest config change on this node.
     last_change: watch::Receiver<u64>,
 }
 
@@ -103,7 +102,7 @@ impl NewClient {
                 return changes;
             }
             if self.last_change.changed().await.is_err() {
-                // Cannot happen: `push` holds the sender.
+                // The channel cannot be closed, because `push` holds its sender.
                 std::future::pending::<()>().await;
             }
         }
@@ -187,7 +186,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unwatched_changes_wake_no_client_and_are_bounded() {
+    async fn changes_without_listeners_wake_no_client_and_use_bounded_memory() {
         let push = ConfigPush::new(Arc::default());
         for number in 0..2 * CHANGES_MAX {
             change(&push, "dev", &format!("{number:05}"));

@@ -59,11 +59,11 @@ impl PushRetryPolicy {
     }
 }
 
-/// The pending pushes of a client. `K` is the subject of a push, such as a config.
+/// The pending pushes of a client. `K` is the key of the pushed config or service.
 #[derive(Debug)]
 pub struct Outbox<K> {
     subjects: HashMap<K, PendingPush>,
-    /// Subjects (such as configs) in state `Ready`, oldest first. Contains each exactly once.
+    /// Configs or services whose push is ready to send, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
     /// Keys whose push is waiting for a retry, ordered by retry time. Contains each exactly once.
     awaiting_retry: BTreeSet<(Instant, K)>,
@@ -231,7 +231,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Cancels an unacknowledged push, so that it no longer counts towards the limit.
+    /// Cancels an unacknowledged push, so that it no longer counts towards the limit on unacknowledged pushes.
     pub fn cancel_sent_push(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
             && let DeliveryState::Sent { .. } = found.state

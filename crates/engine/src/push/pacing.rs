@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum length of a coalescing window for ordinary amounts of data. Nacos merges changes over the same
-/// interval.
+/// Maximum time for which service changes are coalesced into one push of ordinary size. Nacos merges changes over
+/// the same interval.
 const WINDOW_MAX: Duration = Duration::from_millis(500);
 /// Maximum length of a coalescing window for large amounts of data. (A thousand subscribers of a thousand
 /// instances receive 340 MB each time.)
@@ -33,7 +33,7 @@ const WINDOW_MIN: Duration = Duration::from_millis(10);
 const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const COST_PER_BYTE_NS: u64 = 2;
-/// Notifying the subscribers of one service may use at most 1/10 of a CPU; this is the divisor.
+/// Pushes of one service may use at most one CPU divided by this number.
 const CPU_BUDGET_DIVISOR: u64 = 10;
 
 /// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
@@ -62,7 +62,7 @@ pub struct PushPacer<K> {
 
 #[derive(Debug)]
 struct PacingWindow {
-    /// Time of the oldest change that was not sent; `None` if there was none in this window.
+    /// Time of the oldest change that was not sent; `None` if there was none in this coalescing window.
     since: Option<Instant>,
 }
 
@@ -76,7 +76,7 @@ impl<K> Default for PushPacer<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> PushPacer<K> {
-    /// Records a change.
+    /// Records that a service has changed, so that it is pushed when due.
     pub fn record_change(&mut self, subject: K, now: Instant) {
         match self.subjects.entry(subject) {
             Entry::Vacant(entry) => {

@@ -19,8 +19,8 @@ const PATTERNS_MAX: usize = 10_000;
 /// Maximum length of a pattern in bytes. It is more than the longest names need; a longer pattern is invalid.
 const PATTERN_BYTES_MAX: usize = 1_024;
 
-/// Maximum number of names created or deleted during a search. Above it the search has to be repeated. Far fewer are
-/// expected in the milliseconds that a search takes.
+/// Maximum number of configs or services created or deleted during a search for pattern matches. Above it the
+/// search has to be repeated. Far fewer are expected in the milliseconds that a search takes.
 const CHANGES_DURING_SEARCH_MAX: usize = 10_000;
 
 /// Separates the parts of a pattern.
@@ -113,13 +113,13 @@ impl FuzzyPattern {
 /// Namespace, and the group if the pattern names exactly one.
 type PatternScope = (NamespaceId, Option<Box<str>>);
 
-/// Index of watched patterns. `K` is a name, `T` the handle of a watcher.
+/// Index of watched patterns. `K` is a config or service key, `T` the handle of a watcher.
 #[derive(Debug)]
 pub struct FuzzyIndex<K, T> {
     patterns: HashMap<Box<str>, WatchedPattern<K, T>>,
     /// Pattern strings by namespace and group. No list is empty.
     by_scope: HashMap<PatternScope, Vec<Box<str>>>,
-    /// Number of searches so far.
+    /// Number of searches for pattern matches so far, from which search IDs are derived.
     searches: u64,
 }
 
@@ -139,7 +139,7 @@ struct WatchedPattern<K, T> {
 enum MatchState<K> {
     /// The matches are unknown, and no search is in progress.
     None,
-    /// One or more searches are in progress. Results of a search with a different number are stale.
+    /// One or more searches are in progress. Results of a search with a different ID are stale.
     Searching {
         search: SearchId,
         /// Names created or deleted since the search began. They override its result.
@@ -272,7 +272,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         }
     }
 
-    /// Records that a name was created or deleted. Returns the watchers that must be notified.
+    /// Records that a config or service was created or deleted. Returns the watchers that must be notified.
     pub fn record_change(&mut self, key: &K, exists: bool) -> Vec<T> {
         let mut watchers = Vec::new();
         for group in [Some(key.group().into()), None] {
@@ -286,7 +286,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         watchers
     }
 
-    /// The matches, and whether there are more; `None` if they are not known.
+    /// The names that match a pattern, and whether the list is truncated; `None` if a search must run first.
     pub fn matching_names(&self, text: &str) -> Option<(&BTreeSet<K>, bool)> {
         let watched = self
             .patterns
@@ -448,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn slower_concurrent_search_reverts_nothing() {
+    fn slower_concurrent_search_does_not_overwrite_newer_matches() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1) && watch(&mut index, text, 2));

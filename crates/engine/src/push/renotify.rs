@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Delay before the first reminder; it doubles each time. The Python and Go SDKs read a config within 5 s after a
-/// notification.
+/// Delay before a config change notification is first repeated; it doubles each time. The Python and Go SDKs read a
+/// config within 5 s after a notification.
 const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(6);
-/// Maximum number of reminders for one change. A client that has not read the config by then either does not need it,
-/// or detects the change at its next comparison.
+/// Maximum number of repeated notifications for one config change. A client that has not read the config by then
+/// either does not need it, or detects the change at its next MD5 comparison.
 const REMINDERS_MAX: u32 = 3;
-/// Minimum interval between two reminders to a client, because SDKs lose notifications that arrive together.
+/// Minimum interval between two repeated config notifications to a client, because SDKs lose notifications that
+/// arrive together.
 const REMINDER_SPACING: Duration = Duration::from_millis(100);
 /// Maximum number of configs per client for which notifications are repeated. Additional configs get no
 /// reminder.
@@ -26,17 +27,17 @@ const SUBJECTS_MAX: usize = 10_000;
 #[derive(Debug)]
 pub struct RenotifySchedule<K> {
     subjects: HashMap<K, RenotifyState>,
-    /// When each reminder is due. Reminders that are being sent are not included.
+    /// When each notification must be repeated. Notifications in flight are not included.
     timers: BTreeSet<(Instant, K)>,
-    /// No reminder is sent before this time.
+    /// No notification is repeated before this time.
     throttled_until: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
 struct RenotifyState {
-    /// Number of reminders so far.
+    /// Number of times that the notification has been repeated.
     times: u32,
-    /// `None` while a reminder is being sent.
+    /// When the notification must be repeated; `None` while it is in flight.
     due: Option<Instant>,
 }
 
@@ -51,7 +52,7 @@ impl<K> Default for RenotifySchedule<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> RenotifySchedule<K> {
-    /// Records that the client has acknowledged a notification or reminder.
+    /// Records that the client has acknowledged a first or repeated config change notification.
     pub fn on_ack(&mut self, subject: &K, now: Instant) {
         if self.subjects.len() >= SUBJECTS_MAX && !self.subjects.contains_key(subject) {
             return;
@@ -70,7 +71,7 @@ impl<K: Clone + Eq + Hash + Ord> RenotifySchedule<K> {
         }
     }
 
-    /// Cancels the reminders for a config, because it has changed again or the client has read it.
+    /// Stops repeating the notification for a config, because it has changed again or the client has read it.
     pub fn cancel(&mut self, subject: &K) {
         if let Some(reminder) = self.subjects.remove(subject)
             && let Some(due) = reminder.due
@@ -100,7 +101,7 @@ impl<K: Clone + Eq + Hash + Ord> RenotifySchedule<K> {
         Some(subject)
     }
 
-    /// Records that a reminder was sent, which delays the next one.
+    /// Records that a repeated notification was sent, which delays the next one.
     pub fn throttle(&mut self, now: Instant) {
         self.throttled_until = Some(now + REMINDER_SPACING);
     }
@@ -118,7 +119,7 @@ mod tests {
     use crate::clock;
 
     #[tokio::test(start_paused = true)]
-    async fn reminders_back_off_and_stop() {
+    async fn repeated_notifications_back_off_and_stop() {
         let (mut reminders, mut now) = (RenotifySchedule::default(), clock::now());
         reminders.on_ack(&1, now);
         for times in 0..REMINDERS_MAX {
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn new_change_resets_reminder_count() {
+    async fn new_change_resets_repeat_count() {
         let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for _ in 0..10 {
             reminders.on_ack(&1, now);
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn reminders_are_sent_one_at_a_time() {
+    async fn repeated_notifications_are_sent_one_at_a_time() {
         let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for subject in 0..3 {
             reminders.on_ack(&subject, now);
@@ -169,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn pending_reminders_are_bounded() {
+    async fn pending_repeated_notifications_are_bounded() {
         let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for subject in 0..SUBJECTS_MAX + 10 {
             reminders.on_ack(&subject, now);

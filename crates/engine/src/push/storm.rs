@@ -7,17 +7,18 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Time in which one subscription drains from the bucket. A storm thus needs more than 1,000 subscriptions per second.
+/// Time in which one subscription drains from the leaky bucket. A subscription storm thus needs more than 1,000
+/// subscriptions per second.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(1);
-/// Bucket level above which there is a storm. It allows a burst of 1,000 subscriptions.
+/// Leaky bucket level above which a subscription storm is detected. It allows a burst of 1,000 subscriptions.
 const STORM_THRESHOLD: Duration = Duration::from_secs(1);
-/// Maximum delay of a push in a storm. Nacos delays every push by 500 ms.
+/// Maximum delay of a push during a subscription storm. Nacos delays every push by 500 ms.
 pub const STORM_DELAY_MAX: Duration = Duration::from_millis(150);
 
 /// A leaky bucket of new subscriptions. Does not read the clock.
 #[derive(Debug, Default)]
 pub(super) struct StormDetector {
-    /// When the bucket is empty, if no more subscriptions arrive.
+    /// When the leaky bucket will be empty, if no more subscriptions arrive.
     empty_at: Option<Instant>,
 }
 
@@ -27,7 +28,7 @@ impl StormDetector {
         self.empty_at = Some(now + level.min(STORM_THRESHOLD + STORM_DELAY_MAX));
     }
 
-    /// When the storm ends, if no more subscriptions arrive; `None` if there is no storm.
+    /// When the subscription storm ends, if no more subscriptions arrive; `None` if there is no storm.
     pub(super) fn storm_end(&self, now: Instant) -> Option<Instant> {
         let level = self.level(now);
         (level > STORM_THRESHOLD).then(|| now + (level - STORM_THRESHOLD))
@@ -45,7 +46,7 @@ mod tests {
     use crate::clock;
 
     #[test]
-    fn burst_followed_by_steady_rate_is_no_storm() {
+    fn burst_followed_by_steady_rate_is_not_subscription_storm() {
         let (mut detector, start) = (StormDetector::default(), clock::now());
         for elapsed_ms in std::iter::repeat_n(0, 1_000).chain(1..10_000) {
             let now = start + Duration::from_millis(elapsed_ms);

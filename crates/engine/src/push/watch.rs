@@ -1,4 +1,4 @@
-//! The watches of a registered client.
+//! The config listeners of one long poll or gRPC connection.
 
 use std::sync::Arc;
 
@@ -50,7 +50,8 @@ impl Watch {
         Ok(slot)
     }
 
-    /// Adds several watches in one lock acquisition, so the batch must be small. Their slots follow the existing ones.
+    /// Adds several watches in one lock acquisition, so the batch must be small. They get the next consecutive slot
+    /// numbers.
     pub(super) fn add_batch<'a>(
         &mut self,
         keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
@@ -63,7 +64,7 @@ impl Watch {
             let (slot, name) = shared.listeners.watch(self.id, key, seen);
             assert!(
                 slot == Slot(self.slots_end),
-                "slots of a new watcher are counted from 0"
+                "the watch IDs of a new config listener must be consecutive from 0"
             );
             *key = name;
             self.slots_end += 1;
@@ -71,12 +72,12 @@ impl Watch {
         Ok(())
     }
 
-    /// Stores the version that the client has.
+    /// Stores the MD5 of the config content that the client has.
     pub fn set_client_version(&self, slot: Slot, seen: ClientConfigVersion) {
         self.push.lock().listeners.set_watch_data(self.id, slot, seen);
     }
 
-    /// The version that the client last reported; `None` if there is no such watch.
+    /// The config MD5 that the client last reported; `None` if there is no such watch.
     pub fn client_version(&self, slot: Slot) -> Option<ClientConfigVersion> {
         self.push.lock().listeners.watch_data(self.id, slot).copied()
     }

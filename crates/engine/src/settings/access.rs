@@ -28,8 +28,8 @@ pub struct Access {
     pub administration: Guarded,
     /// Whether managing users, roles and permissions requires a login.
     pub access: bool,
-    /// True if the settings disable authentication for users, roles and permissions on ports that other machines can
-    /// reach. That setting is ignored.
+    /// True if the settings try to disable authentication for managing users, roles and permissions although other
+    /// machines can reach the ports. Authentication then stays enabled.
     pub open_access_refused: bool,
     /// Name and password of the first administrator, which is created if none exists.
     pub first_administrator: Option<(String, Secret)>,

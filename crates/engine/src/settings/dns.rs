@@ -6,7 +6,7 @@ use super::{Network, Sources, value};
 use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
 
-/// Maximum length of the suffix. The rest of a DNS name is needed for service names and addresses.
+/// Maximum length of the DNS domain suffix. The rest of a DNS name is needed for service names and addresses.
 const SUFFIX_MAX: usize = 100;
 
 /// Settings of the DNS server.
@@ -50,7 +50,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
-        sources.report_error("RNACOS_DNS_PORT", "must differ from the HTTP and gRPC ports");
+        sources.report_error("RNACOS_DNS_PORT", "the DNS port must differ from the HTTP and gRPC ports");
     }
     Some(Dns {
         address: SocketAddr::new(host, port),

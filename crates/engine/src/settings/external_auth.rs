@@ -64,7 +64,8 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let oidc = oidc::read(sources);
     if plain.is_some() && oidc.is_some() {
         let expected =
-            "conflicts with RNACOS_OIDC_ISSUER, which configures another provider: remove one of them";
+            "this setting conflicts with RNACOS_OIDC_ISSUER, which configures another identity provider: \
+             remove one of them";
         sources.report_error(oauth2::ENABLE, expected);
     }
     let company = Company {
@@ -132,7 +133,7 @@ fn parse_group_roles(text: &str) -> value::ParseResult<GroupRoles> {
         roles.by_group.push((role.into(), group.into()));
     }
     if roles.by_group.len() > MAPPED_ROLES_MAX {
-        return Err(format!("expected at most {MAPPED_ROLES_MAX} entries"));
+        return Err(format!("expected at most {MAPPED_ROLES_MAX} ROLE=GROUP entries"));
     }
     Ok(roles)
 }
@@ -183,10 +184,10 @@ impl StoredSecret {
         let wrong =
             |reason: &dyn std::fmt::Display| io::Error::other(format!("{}: {reason}", path.display()));
         let bytes = read_file(path).map_err(|error| wrong(&error))?;
-        let text = String::from_utf8(bytes).map_err(|_| wrong(&"the file is not valid UTF-8"))?;
+        let text = String::from_utf8(bytes).map_err(|_| wrong(&"the secret file is not valid UTF-8"))?;
         let text = text.trim_end_matches(['\r', '\n']);
         if text.is_empty() {
-            return Err(wrong(&"the file is empty"));
+            return Err(wrong(&"the secret file is empty"));
         }
         Ok(Secret::new(text.to_owned()))
     }
@@ -198,7 +199,7 @@ fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static 
     let path = sources.read_optional(file, value::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {
-            sources.report_error(file, &format!("conflicts with {name}: remove one of them"));
+            sources.report_error(file, &format!("this setting conflicts with {name}: remove one of them"));
             Some(StoredSecret::Text(text))
         }
         (Some(text), None) => Some(StoredSecret::Text(text)),

@@ -55,9 +55,10 @@ impl NacosVariableReport {
     }
 }
 
-const DATABASE_ADVICE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
-     `rnacos import mysql URL` (docs/guides/migrate-from-nacos.md)";
-const IDENTITY_ADVICE: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
+const DATABASE_ADVICE: &str = "this server stores all data in its data directory and does not use an external database. To import the \
+     data, run `rnacos import mysql URL` (docs/guides/migrate-from-nacos.md)";
+const IDENTITY_ADVICE: &str = "rnacos nodes do not need a server identity header to authenticate each other. For scripts, set \
+     RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
 const VARIABLES: &[NacosVariable] = &[
     NacosVariable {
@@ -390,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn node_list_variable_points_to_replacement() {
+    fn nacos_server_list_variable_warns_with_replacement_setting() {
         let servers = ("NACOS_SERVERS", "nacos1:8848 nacos2:8848 nacos3:8848");
         assert_eq!(report_for_variables(&[servers]).warnings.len(), 1);
         assert_eq!(
@@ -404,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn database_is_reported_once_without_secrets() {
+    fn database_variables_produce_one_warning_without_secrets() {
         let found = report_for_variables(&[
             ("SPRING_DATASOURCE_PLATFORM", "mysql"),
             ("MYSQL_SERVICE_HOST", "db"),

@@ -14,8 +14,8 @@ use crate::tls::peer::PeerTls;
 use domain::model::address;
 use domain::model::validate::METADATA_MAX;
 
-/// Upper limit in characters for the configurable size of metadata. A page of 256 records must fit into one message
-/// between nodes.
+/// Upper limit in characters for the configurable size of metadata. A batch of 256 instance records must fit into
+/// one message between nodes.
 const METADATA_LIMIT_MAX: u64 = 32_768;
 /// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
@@ -83,7 +83,7 @@ fn read_ports(sources: &mut Sources) -> (u16, u16) {
         );
     }
     if http_port == grpc_port && http_port != 0 {
-        sources.report_error("RNACOS_GRPC_PORT", "must differ from the HTTP port");
+        sources.report_error("RNACOS_GRPC_PORT", "the gRPC port must differ from the HTTP port");
     }
     (http_port, grpc_port)
 }

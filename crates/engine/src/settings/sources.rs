@@ -53,7 +53,7 @@ impl fmt::Display for ValueSource {
     }
 }
 
-/// One settings error.
+/// A validation error in one setting or settings file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
     /// Name of the setting, or of the file.
@@ -99,7 +99,7 @@ pub struct Sources {
     file_warnings: Vec<String>,
     /// Kubernetes service link variables that have the name of a setting.
     links: Vec<String>,
-    /// Data stored by an earlier version.
+    /// Existing data of an earlier server version, which affects how quoted values are interpreted.
     stored: ExistingData,
     errors: Vec<Mistake>,
     /// Name, effective value (secrets masked) and source of each setting, in the order in which they were read.
@@ -162,7 +162,7 @@ impl Sources {
         self.stored = ExistingData::find(self, holds_data);
     }
 
-    /// Data stored by an earlier version.
+    /// Existing data of an earlier server version, which affects how quoted values are interpreted.
     pub(super) fn existing_data(&self) -> &ExistingData {
         &self.stored
     }
@@ -181,7 +181,7 @@ impl Sources {
     ) -> T {
         self.read_optional(name, parse).unwrap_or_else(|| {
             let default = default();
-            // The table only describes how the default is computed; show the computed value instead.
+            // The settings table only describes how the default is computed; show the computed value instead.
             if let Some((_, shown, ValueSource::Default)) = self.effective_values.last_mut() {
                 *shown = default.to_string();
             }
@@ -354,7 +354,7 @@ impl Sources {
             .collect()
     }
 
-    /// Explains why a name that is not a setting has no effect.
+    /// Explains why an unknown or unsupported variable has no effect.
     fn explain_unknown_name(&self, name: &str) -> Option<String> {
         if CLI_VARIABLES.contains(&name) {
             return None;

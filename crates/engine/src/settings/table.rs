@@ -334,7 +334,7 @@ pub const SETTINGS: &[Setting] = &[
             "RNACOS_BACKUP_TOKEN",
             "backup-token",
             "SECRET",
-            "none: the endpoint is disabled",
+            "none: the backup endpoint is disabled",
             "Token for `GET /rnacos/backup?token=…`, which returns a backup to scripts written for r-nacos. At least 32 characters.",
         )
     },
@@ -363,7 +363,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_CLIENT_ADDR",
         "client-addr",
         "HOST:PORT",
-        "none: no server list",
+        "none: /nacos/serverlist is disabled",
         "Address at which clients reach the HTTP port of this node. If it is set on every node, `/nacos/serverlist` \
          lists these addresses without authentication, for SDKs configured with an `endpoint`.",
     ),
@@ -800,7 +800,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-base-dn",
         "DN",
         "none",
-        "Base DN for users.",
+        "Base DN under which LDAP users are searched.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -828,7 +828,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-group-base-dn",
         "DN",
         "none",
-        "Base DN for groups.",
+        "Base DN under which LDAP groups are searched.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -867,7 +867,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-admin-group",
         "GROUP,...",
         "none",
-        "For r-nacos compatibility: groups mapped to ROLE_ADMIN.",
+        "For r-nacos compatibility: LDAP groups mapped to ROLE_ADMIN.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -876,7 +876,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-developer-group",
         "GROUP,...",
         "none",
-        "For r-nacos compatibility: groups mapped to the role `developer`.",
+        "For r-nacos compatibility: LDAP groups mapped to the role `developer`.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -1022,7 +1022,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-client-id",
         "ID",
         "none",
-        "For r-nacos compatibility: client ID of this server at the provider.",
+        "For r-nacos compatibility: client ID of this server at the OAuth 2 provider.",
     ),
     Setting {
         secret: true,
@@ -1033,7 +1033,7 @@ pub const SETTINGS: &[Setting] = &[
             "oauth2-client-secret",
             "SECRET",
             "none",
-            "For r-nacos compatibility: client secret of this server at the provider.",
+            "For r-nacos compatibility: client secret of this server at the OAuth 2 provider.",
         )
     },
     define_setting(
@@ -1053,7 +1053,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-server-url",
         "URL",
         "none",
-        "For r-nacos compatibility: base URL of the provider.",
+        "For r-nacos compatibility: base URL of the OAuth 2 provider.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -1089,7 +1089,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-scopes",
         "SCOPES",
         "openid profile",
-        "For r-nacos compatibility: scopes to request from the provider.",
+        "For r-nacos compatibility: scopes to request from the OAuth 2 provider.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -1098,7 +1098,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-username-claim-name",
         "FIELD",
         "username",
-        "For r-nacos compatibility: field that contains the username for a new user.",
+        "For r-nacos compatibility: OAuth 2 user info field that contains the username for a new user.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -1107,7 +1107,7 @@ pub const SETTINGS: &[Setting] = &[
         "oauth2-nickname-claim-name",
         "FIELD",
         "name",
-        "For r-nacos compatibility: field that contains the display name shown in the console.",
+        "For r-nacos compatibility: OAuth 2 user info field that contains the display name shown in the console.",
     ),
     define_setting(
         EXTERNAL_AUTH,
@@ -1233,11 +1233,11 @@ pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
     unsupported_variable("RNACOS_CONFIG_DB_FILE", "r-nacos also ignores this variable"),
     unsupported_variable(
         "RNACOS_RUN_IN_DOCKER",
-        "the defaults do not depend on where the server runs",
+        "the default settings are the same inside and outside a container",
     ),
     unsupported_variable(
         "RNACOS_RAFT_SNAPSHOT_LOG_SIZE",
-        "the server truncates the log automatically, by size in bytes",
+        "the server compacts the raft log automatically, based on its size in bytes",
     ),
     unsupported_variable(
         "RNACOS_ENABLE_NO_AUTH_CONSOLE",
@@ -1267,7 +1267,7 @@ pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
     unsupported_variable("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS_ADVICE),
     unsupported_variable(
         "RNACOS_NAMING_PERPETUAL_INSTANCE_PROBE_INTERVAL_SECOND",
-        "the interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
+        "the health check interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
     ),
     unsupported_variable(
         "RNACOS_NAMING_INSTANCE_METADATA_PERSISTENCE_ENABLE",

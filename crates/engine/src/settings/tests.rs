@@ -313,7 +313,7 @@ fn unsubstituted_variables_are_reported() {
 }
 
 #[test]
-fn public_listener_warns_in_printed_settings() {
+fn listening_on_all_interfaces_adds_warning_to_printed_settings() {
     let printed = |arguments: &[&str]| load_settings(arguments, &[], "").unwrap().printed;
     let open = printed(&[]);
     assert!(open.contains("\n# warning: anyone who can reach"), "{open}");

@@ -35,7 +35,7 @@ impl Secret {
         self.quoted.as_deref()
     }
 
-    /// All forms of the secret that may be in use.
+    /// The secret without quotes and, if it was quoted, with them, as earlier versions read it.
     pub fn forms(&self) -> impl Iterator<Item = &str> {
         std::iter::once(self.expose()).chain(self.expose_quoted())
     }

@@ -18,7 +18,7 @@ use x509_cert::der::Decode;
 use super::saved_copies::NamedFileContent;
 use crate::clock::Validity;
 
-/// Maximum size of a file. A complete system CA bundle is about 250 KiB.
+/// Maximum size of a PEM file. A complete system CA bundle is about 250 KiB.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// Error when loading certificates or keys.
@@ -34,7 +34,7 @@ pub enum TlsError {
         source: io::Error,
     },
     /// A file has invalid content.
-    #[error("{} {problem}", path.display())]
+    #[error("{}: {problem}", path.display())]
     Contents {
         /// Path of the invalid file.
         path: PathBuf,
@@ -120,9 +120,9 @@ impl CertificateKeyPair {
             },
             // Certificate and key are decoded in one step; the error variant shows which of them is invalid.
             rustls::Error::InvalidCertificate(reason) => {
-                invalid_content_error(chain, format!("contains an invalid certificate: {reason:?}"))
+                invalid_content_error(chain, format!("the file contains an invalid certificate: {reason:?}"))
             }
-            other => invalid_content_error(key, format!("contains an invalid private key: {other}")),
+            other => invalid_content_error(key, format!("the file contains an invalid private key: {other}")),
         };
         let certified = CertifiedKey::from_der(ders, der, &ring::default_provider()).map_err(unusable)?;
         Ok(CertificateKeyPair {
@@ -167,7 +167,7 @@ impl ClientCaBundle {
         let ders = parse_certificates(file, pem)?;
         let shown = ders.iter().map(Certificate::from_der).collect();
         let unusable = |reason: String| {
-            invalid_content_error(file, format!("contains no valid CA certificate: {reason}"))
+            invalid_content_error(file, format!("the file contains no valid CA certificate: {reason}"))
         };
         let mut roots = RootCertStore::empty();
         for der in ders {
@@ -190,7 +190,7 @@ fn read_pem_file(path: &Path) -> Result<NamedFileContent, TlsError> {
             .take(FILE_BYTES_MAX + 1)
             .read_to_end(&mut bytes)?;
         if bytes.len() as u64 > FILE_BYTES_MAX {
-            return Err(io::Error::other("the file exceeds 4 MiB"));
+            return Err(io::Error::other("the PEM file exceeds 4 MiB"));
         }
         Ok((path.to_owned(), bytes))
     };
@@ -211,7 +211,7 @@ fn invalid_content_error(path: &Path, problem: impl Into<String>) -> TlsError {
 fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let found =
-        found.map_err(|error| invalid_content_error(path, format!("is not a valid PEM file: {error}")))?;
+        found.map_err(|error| invalid_content_error(path, format!("the file is not a valid PEM file: {error}")))?;
     if found.is_empty() {
         return Err(invalid_content_error(
             path,
@@ -225,8 +225,8 @@ fn parse_private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, 
     if is_encrypted(pem) {
         return Err(invalid_content_error(
             path,
-            "contains a password-protected private key, which is not supported: decrypt it (`openssl pkey -in OLD \
-             -out NEW`), and make it readable only by the user that runs the server",
+            "the file contains a password-protected private key, which is not supported: decrypt it \
+             (`openssl pkey -in OLD -out NEW`), and make it readable only by the user that runs the server",
         ));
     }
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
@@ -234,7 +234,7 @@ fn parse_private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, 
             path,
             missing_section_message(pem, "private key", "openssl pkey -inform der"),
         ),
-        error => invalid_content_error(path, format!("is not a valid PEM file: {error}")),
+        error => invalid_content_error(path, format!("the file is not a valid PEM file: {error}")),
     })
 }
 
@@ -248,7 +248,7 @@ fn is_encrypted(pem: &[u8]) -> bool {
 fn missing_section_message(found: &[u8], wanted: &str, convert: &str) -> String {
     // DER begins with a sequence, and so does PKCS#12.
     if found.first() == Some(&0x30) {
-        return format!("contains no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)");
+        return format!("the file contains no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)");
     }
     let other = String::from_utf8_lossy(found);
     let other = other
@@ -257,9 +257,9 @@ fn missing_section_message(found: &[u8], wanted: &str, convert: &str) -> String 
         .and_then(|rest| rest.split("-----").next());
     match other {
         Some(other) => format!(
-            "contains a {} instead of a {wanted}: are the files swapped?",
+            "the file contains a {} instead of a {wanted}: are the files swapped?",
             other.to_lowercase()
         ),
-        None => format!("contains no {wanted} in PEM format"),
+        None => format!("the file contains no {wanted} in PEM format"),
     }
 }

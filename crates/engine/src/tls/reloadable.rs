@@ -33,7 +33,7 @@ pub struct Reloadable<T> {
     files: Vec<PathBuf>,
     read: Box<LoadValueFn<T>>,
     current: ArcSwap<T>,
-    /// State of the files before they were first read.
+    /// Metadata of the files from before they were first read, for detecting changes.
     stamps: Vec<Option<FileStamp>>,
     /// The error in the current files, if they are invalid.
     failure: Mutex<Option<String>>,

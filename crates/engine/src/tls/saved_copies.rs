@@ -23,8 +23,8 @@ const COPY_HEADER: &[u8] = b"rnacos certificate 1";
 /// Contents of a file, with its name.
 pub(super) type NamedFileContent = (PathBuf, Vec<u8>);
 
-/// Saves a copy that only the server's user can read. A failure is only logged, since it merely loses the fallback for
-/// the next start.
+/// Saves a fallback copy of the TLS files that only the server's user can read. A failure is only logged, since it
+/// merely loses the fallback for the next start.
 pub(super) fn store(copy: &Path, contents: &[NamedFileContent]) {
     let encoded = encode(contents);
     if std::fs::read(copy).is_ok_and(|present| present == encoded) {
@@ -46,7 +46,7 @@ pub(super) fn load(copy: &Path, files: &[PathBuf]) -> Option<Vec<NamedFileConten
     is_same.then_some(contents)
 }
 
-/// Deletes a copy of files that are no longer in the settings.
+/// Deletes the fallback copy of TLS files that are no longer in the settings.
 pub(super) fn delete(copy: &Path) {
     if let Err(error) = std::fs::remove_file(copy)
         && error.kind() != io::ErrorKind::NotFound

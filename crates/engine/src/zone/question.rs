@@ -64,8 +64,8 @@ impl Question {
 /// Skips a record, and returns its fields if it is an OPT record. No response depends on the data of any record. The
 /// library's parsers for them would allocate, and write to the log for each malformed option.
 fn read_record(decoder: &mut BinDecoder<'_>) -> Option<Option<Edns>> {
-    // Nearly all records in queries are OPT records, whose name is one byte. The library would build a large value from
-    // it.
+    // Nearly all records in queries are OPT records, whose name is one byte. Parsing it with `hickory-proto` would
+    // build a large `Name` value.
     let is_root = match decoder.peek().map(|length| length.unverified()) {
         Some(0) => decoder.pop().is_ok(),
         _ => Name::read(decoder).ok()?.is_root(),

@@ -32,12 +32,12 @@ pub struct AddressRateLimits {
 }
 
 impl AddressRateLimits {
-    /// Returns whether an overloaded node answers this query, and charges it if so.
+    /// Returns whether an overloaded node answers this query, and if so counts it against the client's rate limit.
     pub fn admit_query_under_overload(&mut self, now_ms: u64, requester: IpAddr) -> bool {
         self.queries.take(QUERY_RATE, now_ms, requester, 1)
     }
 
-    /// Returns whether a response may be sent, and charges it if so.
+    /// Returns whether a response may be sent, and if so counts its size against the client's rate limit.
     pub(super) fn try_charge_response(
         &mut self,
         now_ms: u64,

@@ -13,7 +13,7 @@ use domain::naming::Host;
 
 /// Size of the header. The name of the question follows it.
 const HEADER_BYTES: usize = 12;
-/// Size of a record without its data, if its name is a pointer.
+/// Size of a record without its data, if its name is a compression pointer.
 pub(super) const RECORD_BYTES: usize = 12;
 /// Size of an OPT record without options.
 const OPT_BYTES: usize = 11;
@@ -209,7 +209,7 @@ impl<'a> Reply<'a> {
             "DNS records must not exceed the response size limit"
         );
         let written = self.header.emit(&mut BinEncoder::new(self.bytes));
-        assert!(written.is_ok(), "space for the header is reserved");
+        assert!(written.is_ok(), "the buffer has space reserved for the DNS header");
     }
 
     fn write_soa_record(&mut self) {

@@ -60,8 +60,8 @@ impl SrvSelectionBuffers {
         self.chosen.len() == targets.len()
     }
 
-    /// Fills `chosen`. Returns the number of leading records that end within the range of compression
-    /// pointers.
+    /// Selects the SRV records that fit into the response. Returns the number of leading records that end within
+    /// the range of compression pointers.
     fn select_records(
         &mut self,
         zone: &Zone,

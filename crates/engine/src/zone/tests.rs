@@ -109,7 +109,7 @@ fn record_data_set(records: &[Record]) -> BTreeSet<String> {
 }
 
 #[test]
-fn each_name_kind_has_expected_records() {
+fn each_kind_of_dns_name_has_expected_records() {
     use RecordType::{A, AAAA, ANY, NS, SOA, SRV, TXT};
     let hosts = [
         ("10.0.0.7", 80),

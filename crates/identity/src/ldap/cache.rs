@@ -14,10 +14,10 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use tokio::time::Instant;
 
-/// Time for which a cached result is used without querying the directory.
+/// Time for which a cached result is used without querying the LDAP server.
 const FRESH_TTL: Duration = Duration::from_mins(5);
 
-/// Time for which valid credentials are accepted while the directory is unresponsive.
+/// Time for which valid credentials are accepted while the LDAP server is unresponsive.
 const STALE_TTL: Duration = Duration::from_hours(12);
 
 /// Maximum number of cached valid credentials, and of invalid ones. Above the limit the oldest entry is
@@ -27,7 +27,7 @@ const CACHE_ENTRIES_MAX: usize = 10_000;
 /// Keyed hash of a name or ID, and a password.
 pub(super) type CacheKey = [u8; 32];
 
-/// The cached results.
+/// Cached results of LDAP authentication.
 pub(super) struct Cache {
     /// Random key of this process. Without it, the hashes are useless for guessing passwords.
     secret: [u8; 32],
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn replaced_password_is_invalid_under_every_name() {
+    async fn old_password_is_rejected_under_every_alias_of_account() {
         let mut cache = Cache::default();
         let now = Instant::now();
         cache.insert_valid("ann", "old", "7", now);

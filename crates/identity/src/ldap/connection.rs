@@ -1,4 +1,4 @@
-//! A connection to one server of the directory, and the entries that it returns.
+//! A connection to one LDAP server, and the entries that it returns.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
@@ -27,13 +27,13 @@ pub(super) const ENTRY_NOT_FOUND_CODES: [u32; 4] = [10, 32, 34, 50];
 /// Result of an LDAP operation. The error describes why the server did not respond.
 pub(super) type LdapCallResult<T> = Result<T, String>;
 
-/// An open connection.
+/// An open connection to an LDAP server.
 pub(super) struct Connection {
     pub(super) ldap: Ldap,
     _driver: AbortOnDropHandle<()>,
 }
 
-/// An entry of the directory.
+/// An LDAP entry returned by a search.
 pub(super) struct Entry(pub(super) SearchEntry);
 
 impl Connection {
@@ -71,7 +71,7 @@ impl Connection {
         })
     }
 
-    /// True if there is an entry with this name, and it matches the filter.
+    /// True if there is an LDAP entry with this DN, and it matches the filter.
     pub(super) async fn entry_matches_filter(&mut self, dn: &str, filter: &str) -> LdapCallResult<bool> {
         let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
@@ -131,7 +131,7 @@ pub(super) fn describe_error(error: LdapError) -> String {
     match error {
         // The error message would contain the request, and thus the password.
         LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
-            "the server closed the connection".to_owned()
+            "the LDAP server closed the connection".to_owned()
         }
         error => with_causes(&error),
     }

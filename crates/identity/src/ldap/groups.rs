@@ -37,7 +37,7 @@ const SEARCH_PAGE_SIZE: i32 = 500;
 /// The Active Directory matching rule that follows nested groups.
 const MATCHING_RULE_IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
-/// The groups configured in the settings.
+/// The LDAP groups that the settings map to roles.
 #[derive(Debug)]
 pub(super) struct ConfiguredGroups {
     /// The groups, keyed by their configured name.
@@ -116,7 +116,7 @@ impl ConfiguredGroups {
         Ok(found)
     }
 
-    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the entry.
+    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the user.
     async fn query_active_directory_groups(
         &self,
         connection: &mut Connection,

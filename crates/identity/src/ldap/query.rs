@@ -26,7 +26,7 @@ use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
-/// Maximum number of concurrent queries. A directory is shared by an entire organisation.
+/// Maximum number of concurrent LDAP queries, since the LDAP server is shared by an entire organisation.
 const QUERIES_MAX: usize = 16;
 
 /// LDAP result codes for a server that cannot respond now, or not over this connection.
@@ -43,14 +43,14 @@ const INVALID_VALUE: u32 = 21;
 /// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
 const DISABLED_ACCOUNT_MESSAGES: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
 
-/// The directory's result for a user name and password.
+/// The LDAP server's result for a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum LdapQueryResult {
     /// The credentials are valid for this account.
     Authenticated(ExternalLogin),
     /// The credentials are invalid.
     Refused,
-    /// The account that had this name is deleted or disabled.
+    /// The account previously known under this user name is deleted or disabled.
     AccountRemoved,
 }
 
@@ -59,7 +59,7 @@ pub(super) enum LdapQueryResult {
 pub(super) enum LdapQueryError {
     /// Too many queries are in progress.
     Busy,
-    /// The directory is unresponsive, or its response is invalid.
+    /// The LDAP server is unresponsive, or its response is invalid.
     Unavailable(String),
     /// The query failed for this user's entry, and may succeed for others.
     UserSpecific(String),
@@ -76,13 +76,13 @@ pub(super) struct LdapClient {
     preferred_server: AtomicUsize,
 }
 
-/// A login to be verified by the servers.
+/// Credentials to be verified by the LDAP servers.
 struct LoginQuery {
     user: String,
     password: String,
     /// ID of the account that had this name at an earlier login.
     id: Option<String>,
-    /// Whether a server has reached the user's entry. A later failure may be specific to this entry.
+    /// Whether the LDAP query got as far as the user's entry. A later failure may be specific to this entry.
     has_reached_entry: AtomicBool,
 }
 
@@ -216,7 +216,7 @@ impl LdapClient {
         };
         question.has_reached_entry.store(true, Ordering::Relaxed);
         if let Some(rejection) = bind(connection, &entry.0.dn, question).await? {
-            // The name may belong to another account by now.
+            // The user name may have been reassigned to another account since the last login.
             let is_known = entry.id() == question.id;
             return Ok(if is_known {
                 rejection
@@ -252,8 +252,8 @@ impl LdapClient {
                 }
                 None => {}
             }
-            // Only the entry that was bound counts. A subtree search could find another entry with the same
-            // name.
+            // Read only the entry whose DN was used in the bind. A subtree search could find another entry with the
+            // same name.
             if let Some(entry) = find_user_entry(connection, &dn, Scope::Base, &filter, &attributes).await? {
                 let groups = self.groups.groups_for_entry(connection, &entry).await?;
                 return Ok(self.build_login(&entry, &attributes, &groups));
@@ -266,7 +266,8 @@ impl LdapClient {
         Ok(rejected)
     }
 
-    /// The result for a name without an entry. Its account may only have been renamed, so it is looked up by ID.
+    /// The result for a user name without an LDAP entry. Its account may only have been renamed, so it is looked up
+    /// by ID.
     async fn resolve_unknown_user(
         &self,
         connection: &mut Connection,

@@ -1,4 +1,4 @@
-//! Deduplicates identical queries: the first one queries the directory, and the others find its result in the cache.
+//! Deduplicates identical LDAP queries: the first one queries the server, and the others find its result in the cache.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +13,7 @@ type Lock = Arc<tokio::sync::Mutex<()>>;
 #[derive(Debug, Default)]
 pub(super) struct SingleFlight(Mutex<HashMap<CacheKey, Lock>>);
 
-/// A login that waits for the lock of its query.
+/// A login that waits for an identical LDAP query to finish.
 pub(super) struct Waiter<'t> {
     all: &'t SingleFlight,
     key: CacheKey,

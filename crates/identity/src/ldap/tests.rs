@@ -77,7 +77,7 @@ async fn login_returns_account_and_mapped_roles() {
     let entries = [
         user_entry("Ann", "1", &["inner", "Shop\\, DEV"]),
         group_entry("inner", "memberOf", &[&group_dn("OPS")]),
-        // This entry is a group that another user could create.
+        // A group with the same `cn` in a subtree where an unprivileged user could create it.
         MockEntry::new(&format!("cn=ops,ou=mine,{BASE_DN}"), "", &[]),
     ];
     let directory = MockDirectory::start_with_entries(&entries).await;
@@ -123,7 +123,7 @@ async fn groups_are_found_by_member_search() {
     );
 }
 
-/// The directory accepts a bind without a password for any name.
+/// The mock LDAP server, like many real ones, accepts a bind without a password for any name.
 #[tokio::test]
 async fn empty_password_is_rejected() {
     let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &["ops"])]).await;
@@ -183,7 +183,7 @@ async fn name_must_match_exactly_one_entry() {
             (LdapOutcome::Refused, None)
         );
     }
-    // Without a service account, only the bound entry counts, not another one with the same name.
+    // Without a service account, only the bound entry is used, not another one with the same name.
     let direct = [
         ("RNACOS_LDAP_USER_DN", "uid=%s,ou=people,dc=example,dc=com"),
         ("RNACOS_LDAP_USER_FILTER", "(uid=%s)"),
@@ -288,9 +288,9 @@ async fn cached_users_log_in_during_outage() {
     assert_eq!(logins.unavailability_reason(), None);
 }
 
-/// Time advances whenever all tasks are waiting for the directory.
+/// Uses virtual time, which advances whenever all tasks are waiting for the LDAP server.
 #[tokio::test(start_paused = true)]
-async fn hanging_directory_times_out() {
+async fn unresponsive_ldap_server_times_out() {
     let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     directory.set_unresponsive(true);
     let logins = test_authenticator(&directory, &[]);
@@ -300,7 +300,7 @@ async fn hanging_directory_times_out() {
         (LdapOutcome::Unavailable, None)
     );
     assert!(clock::now() - begin <= LOGIN_TIMEOUT + Duration::from_millis(10));
-    // Subsequent logins do not wait for the directory.
+    // Subsequent logins do not wait for the unresponsive LDAP server.
     let begin = clock::now();
     assert_eq!(
         try_login(&logins, "bob", "password of 2").await,
@@ -410,7 +410,7 @@ async fn hanging_server_is_skipped_and_not_tried_first() {
 }
 
 #[tokio::test]
-async fn configured_groups_are_found_outside_base() {
+async fn configured_groups_are_found_outside_group_base_dn() {
     let (ann, outside) = (
         format!("uid=1,ou=people,{BASE_DN}"),
         format!("cn=it,ou=other,{BASE_DN}"),
@@ -448,7 +448,7 @@ async fn configured_groups_are_found_outside_base() {
 }
 
 #[tokio::test]
-async fn missing_base_is_not_reported_as_wrong_password() {
+async fn missing_base_dn_is_not_reported_as_wrong_password() {
     let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(
         &directory,

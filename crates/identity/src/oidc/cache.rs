@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::provider::ProviderResult;
 use engine::clock;
 
-/// Time after which the value is fetched again.
+/// Time after which the provider's metadata or key set is fetched again.
 const CACHE_TTL: Duration = Duration::from_hours(1);
 
 /// Minimum interval between fetches caused by an item missing from the cached value. Any client can send tokens with
@@ -32,7 +32,7 @@ struct CacheState<T> {
     fetched_at: Option<Instant>,
     /// When the provider was last queried.
     requested_at: Option<Instant>,
-    /// When a response was last missing a required item.
+    /// When a fetched document last did not contain a required item, such as a signing key.
     last_miss_at: Option<Instant>,
     /// Why the last request failed.
     failure: Option<String>,
@@ -55,8 +55,8 @@ impl<T> Default for CachedDocument<T> {
 }
 
 impl<T> CachedDocument<T> {
-    /// Returns the cached value, and fetches it again if it is too old or not sufficient. A stale value is used while
-    /// the provider is unresponsive.
+    /// Returns the cached value, and fetches it again if it is too old or does not contain what the caller needs. A
+    /// stale value is used while the provider is unresponsive.
     ///
     /// # Cancel safety
     /// If cancelled, the next caller fetches the value.

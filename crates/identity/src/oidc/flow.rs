@@ -21,7 +21,8 @@ const PAGE_BYTES_MAX: usize = 1_000;
 /// The key from which `state`, `nonce` and the PKCE verifier are derived.
 pub type FlowKey = [u8; 32];
 
-/// Derives the cluster-wide flow key from the token secret. The derived key cannot sign tokens.
+/// Derives the cluster-wide key for OIDC login cookies from the token signing secret. The derived key cannot sign
+/// tokens.
 pub fn derive_flow_key(secret: &str) -> FlowKey {
     let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
     mac.chain_update("key of logins at the identity provider")

@@ -237,7 +237,7 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
 }
 
 #[tokio::test]
-async fn forged_tokens_do_not_block_others_during_outage() {
+async fn forged_tokens_do_not_block_valid_tokens_during_provider_outage() {
     let provider = MockProvider::start().await;
     let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let token = |client: &str| provider.token(json!({"aud": "api", "client_id": client}));

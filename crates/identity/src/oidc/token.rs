@@ -42,7 +42,7 @@ pub(super) enum InvalidProviderToken {
     Nonce,
     #[error("an ID token cannot be used as an access token")]
     IdToken,
-    #[error("the token does not identify a client")]
+    #[error("the access token contains no client ID claim")]
     NoClient,
 }
 

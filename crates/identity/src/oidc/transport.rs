@@ -60,7 +60,7 @@ impl Transport {
         for route in self.routes(url)? {
             let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
             match send_on_route(route, request.clone()).await {
-                // Without a tunnel, these status codes may come from the proxy itself.
+                // Without a CONNECT tunnel, these status codes may come from the proxy itself.
                 Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(response),
                 Ok(response) => {
                     self.record_route(is_direct);
@@ -72,7 +72,7 @@ impl Transport {
         doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
     }
 
-    /// The routes to a URL, in the order in which they are tried.
+    /// The routes to a URL (direct or through the proxy), in the order in which they are tried.
     fn routes(&self, url: &str) -> ProviderResult<Vec<Route>> {
         let direct = Route {
             tls: self.tls.clone(),

@@ -54,7 +54,7 @@ fn wrong_or_missing_token_is_reported_before_parsing() {
 }
 
 #[test]
-fn valid_proof_of_malformed_hello_is_rejected() {
+fn authenticated_but_malformed_hello_is_rejected() {
     let token = ClusterToken::new("secret");
     let challenge = fresh_nonce();
     for hello in [&b"\xff\xff"[..], b""] {
@@ -225,7 +225,7 @@ fn node_without_cluster_rejects_callers_but_learns_their_identity() {
 }
 
 #[test]
-fn joiners_and_operators_need_no_cluster_id() {
+fn joining_nodes_and_cli_commands_need_no_cluster_id() {
     let token = ClusterToken::new("secret");
     let mut joiner = node_identity(3);
     joiner.cluster_id = None;
@@ -283,7 +283,7 @@ fn caller_rejects_unexpected_server() {
 }
 
 #[test]
-fn frames_decode_at_any_split_and_garbage_is_rejected() {
+fn frames_decode_across_chunk_boundaries_and_garbage_is_rejected() {
     let frames = [
         Frame::Challenge([7; 32]),
         Frame::Hello([1; 32], Bytes::from_static(b"hello")),

@@ -1,4 +1,4 @@
-//! Queue of frames for one link.
+//! Send queue of one bidirectional peer stream (link).
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};

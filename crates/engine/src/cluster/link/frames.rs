@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_decode_at_any_split() {
+    fn frames_decode_across_chunk_boundaries() {
         let sent: [&[u8]; 5] = [b"one", b"", b"three", &[7; 300], b""];
         let bytes = encode_frames(&sent);
         for size in 1..=bytes.len() {

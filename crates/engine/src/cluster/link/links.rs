@@ -1,4 +1,4 @@
-//! All links of a node: opening, reading, writing and closing them.
+//! Opens, reads, writes and closes the bidirectional streams (links) between this node and its peers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,7 +32,7 @@ const COPY_THRESHOLD_BYTES: usize = 16 << 10;
 #[derive(Clone)]
 pub struct Links(Arc<LinkHub>);
 
-/// Shared state of a node's links.
+/// Shared state of all bidirectional peer streams (links) of a node.
 pub(in crate::cluster) struct LinkHub {
     pub(super) transport: Transport,
     service: Arc<dyn LinkService>,
@@ -46,12 +46,12 @@ pub(in crate::cluster) struct LinkHub {
     malformed: FailureLogLimiter<NodeId>,
 }
 
-/// Counters since the start of the process.
+/// Peer link counters since the start of the process.
 #[derive(Debug, Default)]
 pub struct LinkCounts {
-    /// Links established.
+    /// Number of peer links that were established.
     pub opened: AtomicU64,
-    /// Frames passed to the service.
+    /// Number of received frames that were passed to the [`LinkService`].
     pub received: AtomicU64,
     /// Total size of the received frames, in bytes.
     pub received_bytes: AtomicU64,
@@ -168,8 +168,8 @@ impl Links {
         (request, mut respond): PeerRequestExchange,
     ) {
         let hub = &*self.0;
-        // The epoch and the peer state are read before responding, because the caller sends nothing until it
-        // has the response.
+        // The reset count (epoch) and the peer state are read before responding, because the caller sends nothing
+        // until it has the response.
         let epoch = hub.epoch(kind);
         let Some(peer) = hub.calling_member(&from) else {
             return reject_link(respond);
@@ -235,7 +235,7 @@ impl LinkHub {
         }
     }
 
-    /// The calling member, if its incarnation is current and it is the side that must connect.
+    /// The member that requests a link, if its incarnation is current and it has the lower node ID.
     fn calling_member(&self, from: &PeerIdentity) -> Option<Arc<Peer>> {
         let peer = self.transport.member(from.identity.node_id)?;
         let is_it = peer.incarnation() == from.identity.incarnation && peer.id() < self.transport.own_id();
@@ -355,7 +355,7 @@ impl LinkHub {
             .map_err(|MalformedFrame(reason)| LinkEndReason::Malformed(reason))
     }
 
-    /// IMPORTANT: the order of the two checks matters, see [`Links::reset`].
+    /// Checks for a process suspension, then for a closed link. IMPORTANT: the order matters, see [`Links::reset`].
     fn check_link_usable(&self, link: &Link) -> Result<(), LinkEndReason> {
         if self.service.was_suspended(link.kind()) {
             return Err(LinkEndReason::Suspended);
@@ -400,7 +400,7 @@ impl LinkHub {
                 self.counts
                     .closed_after_suspension
                     .fetch_add(1, Ordering::Relaxed);
-                debug!(?link, "closed peer link because this node was suspended too long");
+                debug!(?link, "closed peer link because this process was paused for too long");
             }
             LinkEndReason::Malformed(reason) => {
                 self.counts.malformed.fetch_add(1, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Links opened by this node.
+//! Opens and reopens the bidirectional streams (links) to members with a higher node ID.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
     loop {
         let started = clock::now();
         let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
-        // The epoch is read before the peer can send anything, as `Links::reset` requires.
+        // The reset count (epoch) is read before the peer can send anything, as `Links::reset` requires.
         let epoch = hub.epoch(kind);
         match dial(
             &peer.address(),

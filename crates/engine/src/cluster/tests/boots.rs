@@ -39,8 +39,8 @@ async fn cloned_node_is_rejected_while_original_responds() {
     let node = TestNode::start(1);
     let original = Shutdown::new();
     let _connection = connect_authenticated(&node, &process_identity(5, 0xa), &original).await;
-    // A process that was started later on a copy of the data directory can have a higher boot number, but is still
-    // rejected.
+    // A process that was started later on a copy of the data directory can have a higher restart counter, but is
+    // still rejected.
     for copy in [
         process_identity(5, 0xb),
         process_identity(6, 0xb),

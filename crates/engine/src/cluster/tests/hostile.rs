@@ -1,5 +1,5 @@
-//! A caller without the token has no effect. A caller with the token that sends malformed data only loses its own
-//! stream.
+//! Tests with malicious peers: one without the cluster token has no effect, and malformed data from an
+//! authenticated one closes only its own stream.
 
 use std::sync::atomic::Ordering;
 
@@ -195,7 +195,7 @@ async fn unknown_message_kinds_are_ignored_and_counted() {
 }
 
 #[tokio::test]
-async fn joiner_and_operator_cannot_open_raft_stream() {
+async fn joining_node_and_cli_command_cannot_open_raft_stream() {
     let node = TestNode::start(1);
     for kind in [CallerKind::Joiner, CallerKind::Operator] {
         let credentials = Credentials::new(node.token.clone(), kind, test_identity(7));

@@ -1,4 +1,5 @@
-//! Links over loopback sockets: which side connects, which frames arrive, and how links end.
+//! Tests of bidirectional peer streams (links) over loopback sockets: which side connects, which frames arrive, and
+//! how links end.
 
 mod support;
 

@@ -26,7 +26,7 @@ async fn messages_of_one_class_arrive_in_order() {
 }
 
 #[tokio::test]
-async fn entries_keep_leader_bytes_and_checksums() {
+async fn log_entries_arrive_with_unchanged_bytes_and_checksums() {
     let (first, second) = start_node_pair().await;
     let sizes = [0, 1, 100, 70_000, raft::Config::default().entry_bytes_max];
     let mut link = Checksum(9);

@@ -136,7 +136,7 @@ async fn different_node_at_member_address_gets_no_messages() {
 /// A member of an existing cluster calls a node with an empty disk, which thereby learns that it is listed there and
 /// must not bootstrap another cluster.
 #[tokio::test]
-async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
+async fn bootstrapping_node_detects_it_is_member_of_existing_cluster() {
     let member = TestNode::start(1);
     let mut setup = TestNodeConfig::new(2);
     setup.identity.cluster_id = None;
@@ -164,7 +164,7 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
 }
 
 #[tokio::test]
-async fn member_learns_of_other_cluster_that_lists_it() {
+async fn node_detects_it_is_listed_as_member_of_another_cluster() {
     let member = TestNode::start(1);
     let mut setup = TestNodeConfig::new(2);
     setup.identity.cluster_id = Some(ClusterId(0xbad));

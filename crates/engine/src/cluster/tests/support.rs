@@ -215,7 +215,7 @@ impl TestNode {
         }))
     }
 
-    /// Returns the first event that `pick` accepts, among those since the last wait and those still to come.
+    /// Returns the first event since the previous call that `pick` accepts, waiting for it if necessary.
     pub(super) async fn wait_for_event<T>(
         &self,
         what: &str,

@@ -14,7 +14,7 @@ pub(in crate::cluster) fn entry_id_to_proto(id: EntryId) -> pb::EntryId {
     }
 }
 
-/// A missing ID is (0, 0), because protobuf omits zero values.
+/// Decodes a log entry ID. A missing ID means term 0 and index 0, because protobuf omits zero values.
 pub(in crate::cluster) fn entry_id_from_proto(id: Option<pb::EntryId>) -> EntryId {
     let id = id.unwrap_or_default();
     EntryId {

@@ -85,7 +85,7 @@ fn oversized_frame_is_rejected_by_both_sides() {
 
     let length = (FRAME_BYTES_MAX as u32 + 1).to_be_bytes();
     let result = MessageFrameDecoder::default().feed(&length, |_| Ok(()));
-    assert_eq!(result, Err(DecodeError::Malformed("the frame exceeds 16 MiB")));
+    assert_eq!(result, Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB")));
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn excessive_value_count_is_rejected_before_parsing() {
             proposals: vec![pb::Proposal::default(); count],
         })
     };
-    let too_many = DecodeError::Malformed("too many values in one message");
+    let too_many = DecodeError::Malformed("the raft message has too many repeated field values");
     assert!(decode(&frame(forward(REPEATED_VALUES_MAX))).is_ok());
     assert_eq!(
         decode(&frame(forward(REPEATED_VALUES_MAX + 1))),
@@ -147,7 +147,7 @@ fn excessive_value_count_is_rejected_before_parsing() {
 
 /// A newer version may send messages that this one does not know; they must not be treated as corruption.
 #[test]
-fn unknown_kinds_are_distinguished_from_corruption() {
+fn unknown_message_kinds_are_distinguished_from_corruption() {
     // Two unknown messages: one whose body is the unknown length-delimited field 99, and one without a body.
     let head = pb::Message {
         sender_id: 1,
@@ -173,7 +173,7 @@ fn unknown_kinds_are_distinguished_from_corruption() {
 }
 
 #[test]
-fn entries_must_be_contiguous_and_chained() {
+fn entries_must_be_contiguous_with_chained_checksums() {
     let mut random = StdRng::seed_from_u64(3);
     let payloads = [
         Bytes::from_static(b"a"),

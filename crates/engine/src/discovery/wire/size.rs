@@ -8,10 +8,10 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 use super::WireError;
 use domain::naming::BUCKET_COUNT;
 
-/// Decoded size that is allowed for a frame of any length, in weight units of about 64 bytes.
+/// Decoded size that is allowed for a frame of any length, in units of about 64 bytes.
 const BASE_WEIGHT_MAX: usize = 65_536;
-/// A frame is allowed one additional unit of weight per this many bytes. The smallest metadata pair takes eight bytes,
-/// and a change also contains an address.
+/// A frame is allowed one additional 64-byte unit of decoded size per this many encoded bytes. The smallest
+/// metadata pair takes eight bytes, and a change also contains an address.
 const BYTES_PER_WEIGHT: usize = 8;
 /// Maximum size of [`Message::RequestBuckets`](domain::distro::Message::RequestBuckets): enough for all buckets, for a record with the longest
 /// names, and for some fields of newer versions.
@@ -53,7 +53,7 @@ static FORWARD_REPLY_SHAPE: MessageSchema = message_schema(0, &[(4, &DELTAS)]);
 static FORWARDED_OPERATION_SHAPE: MessageSchema =
     message_schema(0, &[(5, &INSTANCE_WITH_HEALTH_SHAPE), (7, &HEARTBEAT_SHAPE)]);
 
-/// Messages of a replication stream.
+/// Schema of the messages on a Distro replication stream.
 pub(super) static DISTRO: MessageSchema = message_schema(
     0,
     &[
@@ -64,7 +64,7 @@ pub(super) static DISTRO: MessageSchema = message_schema(
         (9, &SERVICE_STAMP_LIST_SHAPE),
     ],
 );
-/// Messages of a forwarding stream.
+/// Schema of the messages on a request forwarding stream.
 pub(super) static FORWARD: MessageSchema =
     message_schema(0, &[(2, &FORWARDED_OPERATION_SHAPE), (3, &FORWARD_REPLY_SHAPE)]);
 
@@ -74,7 +74,7 @@ pub(super) fn check_decoded_size(frame: &[u8], shape: &MessageSchema) -> Result<
     sum_nested_weights(frame, shape, &mut left)
 }
 
-/// Sums the weights of nested messages. The recursion depth is bounded by the message schemas.
+/// Sums the estimated decoded sizes of nested messages. The recursion depth is bounded by the message schemas.
 fn sum_nested_weights(mut message: &[u8], shape: &MessageSchema, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn many_empty_values_are_rejected_but_real_ones_accepted() {
+    fn frame_of_many_empty_changes_is_rejected_but_realistic_frame_is_accepted() {
         let count = 100_000;
         let empty = encode_changes(vec![pb::Delta::default(); count]);
         assert_eq!(

@@ -255,7 +255,7 @@ fn corrupt_frames_do_not_panic() {
             }
         }
         bytes.truncate(maker.0.random_range(0..=bytes.len()));
-        // Either error is correct: a declared length is trusted only as far as there are bytes.
+        // Any result is acceptable as long as decoding does not panic or trust a length beyond the end of the data.
         let _whatever = decode_message(bytes.clone().into());
         let _whatever = decode_forward(bytes.into());
     }
@@ -298,7 +298,7 @@ fn invalid_values_are_rejected() {
 }
 
 #[test]
-fn page_with_maximum_names_and_metadata_fits_limits() {
+fn largest_distro_page_fits_frame_and_queue_limits() {
     /// Maximum size of a frame, and of all frames queued for a peer (`cluster::limits`).
     const FRAME_BYTES_MAX: usize = 64 << 20;
     const QUEUED_BYTES_MAX: usize = 96 << 20;
@@ -341,7 +341,7 @@ fn page_with_maximum_names_and_metadata_fits_limits() {
         deltas: (0..PAGE_RECORDS_MAX).map(delta).collect(),
     });
     let frame = encode_message(&page);
-    // Buckets are requested in groups of sixteen.
+    // Distro requests 16 hash buckets at a time, so the queue must hold 16 such frames.
     assert!(frame.len() < FRAME_BYTES_MAX && 16 * frame.len() < QUEUED_BYTES_MAX);
     assert_eq!(decode_message(frame), Ok(Some(page)));
 }

@@ -1,4 +1,4 @@
-//! Tests in virtual time and without a registry.
+//! Tests of service pushes, in virtual time and without a registry.
 
 use std::time::Duration;
 

@@ -185,7 +185,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     }
     let Some(url) = &texts.url else {
         if let Some(name) = texts.setting_requiring_url() {
-            sources.report_error(URL, &format!("required when {name} is set"));
+            sources.report_error(URL, &format!("this setting is required when {name} is set"));
         }
         return None;
     };
@@ -238,7 +238,8 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
             if texts.user_dn.is_some() {
                 sources.report_error(
                     USER_DN,
-                    "conflicts with RNACOS_LDAP_BIND_DN, which is used to search for the user: remove one of them",
+                    "this setting conflicts with RNACOS_LDAP_BIND_DN, which is used to search for the user: \
+                     remove one of them",
                 );
             }
             Some(LdapLogin::Search {
@@ -280,7 +281,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
             None
         }
         (None, Some(_)) => {
-            sources.report_error(BIND_DN, "required when a bind password is set");
+            sources.report_error(BIND_DN, "the LDAP bind DN is required when a bind password is set");
             None
         }
     }
@@ -294,7 +295,7 @@ fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<S
         parse_filter_with_placeholder,
     );
     if texts.group_base.is_none() {
-        sources.report_error(GROUP_BASE_DN, "required when RNACOS_LDAP_GROUP_FILTER is set");
+        sources.report_error(GROUP_BASE_DN, "the base DN for groups is required when RNACOS_LDAP_GROUP_FILTER is set");
     }
     filter
 }
@@ -317,8 +318,8 @@ fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<Gr
         // A base DN is required: otherwise a group with this name anywhere in the directory would match,
         // including one that another user can create.
         let expected = format!(
-            "required because group {group} is not a full DN: set this to the parent DN of the group, or use its \
-             full DN"
+            "the base DN for groups is required because group {group} is not a full DN: set this to the \
+             parent DN of the group, or use its full DN"
         );
         sources.report_error(GROUP_BASE_DN, &expected);
     }

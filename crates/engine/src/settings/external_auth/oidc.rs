@@ -161,7 +161,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         (REDIRECT_URL, sources.is_set(REDIRECT_URL)),
     ] {
         if !is_given {
-            sources.report_error(name, &format!("required when {given} is set"));
+            sources.report_error(name, &format!("this setting is required when {given} is set"));
         }
     }
     Some(Oidc {

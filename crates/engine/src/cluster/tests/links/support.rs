@@ -1,4 +1,4 @@
-//! Nodes with links whose services record all calls.
+//! Test nodes with bidirectional peer streams (links), which record every link event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,7 +27,7 @@ pub(super) enum LinkEvent {
     Closed(LinkKind, NodeId, LinkId),
 }
 
-/// Records all calls and checks their order.
+/// A link service that records all callbacks and checks their order.
 #[derive(Debug)]
 pub(super) struct RecordingLinkService {
     events: mpsc::Sender<LinkEvent>,
@@ -58,8 +58,8 @@ impl LinkService for RecordingLinkService {
             return Err(MalformedFrame("nonsense".to_owned()));
         }
         let (shut, changed) = &self.blocked_kind;
-        // The frame is recorded under this lock. So a test that has seen a frame and then sets `shut` blocks the next
-        // frame, not this one.
+        // The frame is recorded under this lock. So a test that has seen a frame and then sets `blocked_kind`
+        // blocks the next frame, not this one.
         let mut shut = shut.lock().unwrap();
         self.record(LinkEvent::Received(kind, link, frame));
         let held_up = |shut: &mut Option<LinkKind>| *shut == Some(kind);
@@ -97,7 +97,7 @@ impl RecordingLinkService {
     }
 }
 
-/// A node with links.
+/// A test node with bidirectional peer streams (links).
 pub(super) struct LinkedNode {
     pub(super) node: TestNode,
     pub(super) recorder: Arc<RecordingLinkService>,
@@ -260,7 +260,7 @@ impl LinkedPair {
     }
 }
 
-/// A frame of 64 KiB that contains its number.
+/// A frame of 64 KiB that contains its sequence number.
 pub(super) fn numbered_frame(number: usize) -> Bytes {
     let mut frame = vec![7; 1 << 16];
     frame[..8].copy_from_slice(&number.to_be_bytes());
