@@ -6,54 +6,55 @@
 /// A bug that tests can inject by disabling one safety check. Each is named after a numbered hazard, and
 /// comments on the check refer to that name.
 ///
-/// Hazards R17, R50, R52 and a part of R44 are guarded outside of the core. Their bugs are seeded in the simulated disk
-/// and state machine (`tests/sim/bug.rs`).
+/// Hazards R17, R50, R52 and a part of R44 are guarded outside of the Raft core. Their bugs are injected into the
+/// simulated disk and state machine (`tests/sim/bug.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bug {
-    /// Votes, vote requests and the candidate's own vote count before they are durable.
+    /// Injected bug: votes, vote requests and the candidate's own vote count before they are durable.
     R1,
-    /// A follower acknowledges entries, and a leader counts itself, before they are synced.
+    /// Injected bug: a follower acknowledges entries, and a leader counts itself, before they are synced.
     R2,
-    /// Entries of older terms are committed by counting replicas (paper, figure 8).
+    /// Injected bug: entries of older terms are committed by counting replicas (paper, figure 8).
     R3,
-    /// Reads and membership changes are allowed before the no-op of the term is committed.
+    /// Injected bug: reads and membership changes are allowed before the no-op of the term is committed.
     R4,
-    /// Membership changes overlap: a second one starts before the first is committed.
+    /// Injected bug: membership changes overlap: a second one starts before the first is committed.
     R5,
-    /// A membership is not rolled back when its entry is truncated.
+    /// Injected bug: a membership is not rolled back when its entry is truncated.
     R5Rollback,
-    /// A learner refuses to vote, although the candidate counts it as a voter.
+    /// Injected bug: a learner refuses to vote, although the candidate counts it as a voter.
     R6,
-    /// A node with a higher term does not reply to a leader with a lower term. With pre-vote and check-quorum, the node
-    /// can then neither follow nor be elected.
+    /// Injected bug: a node with a higher term does not reply to a leader with a lower term. With pre-vote and
+    /// check-quorum, the node can then neither follow nor be elected.
     R7,
-    /// A leader serves reads without confirming its leadership with a quorum.
+    /// Injected bug: a leader serves reads without confirming its leadership with a quorum.
     R9,
-    /// Every append truncates the log after its last entry, even an old duplicate.
+    /// Injected bug: every append truncates the log after its last entry, even an old duplicate.
     R12,
-    /// A completed write counts for the entry that is at its index now, not for the one that was written (ABA problem).
+    /// Injected bug: a completed write counts for the entry that is at its index now, not for the one that was written
+    /// (ABA problem).
     R13,
-    /// A lost append is not repaired, because heartbeat replies do not restart a stalled replication.
+    /// Injected bug: a lost append is not repaired, because heartbeat replies do not restart a stalled replication.
     R14,
-    /// The log is reset at the first chunk of a snapshot, before the file is complete.
+    /// Injected bug: the log is reset at the first chunk of a snapshot, before the file is complete.
     R15,
-    /// After a restart, all entries from the base of the log are applied again.
+    /// Injected bug: after a restart, all entries from the log's compaction point are applied again.
     R16,
-    /// Replies from another incarnation of a node are attributed to the member.
+    /// Injected bug: replies from another incarnation (data directory ID) of a node are attributed to the member.
     R30,
-    /// A node's suspect state (possible data loss) is cleared at its first acknowledgement.
+    /// Injected bug: a node's data loss flag is cleared at its first acknowledgement.
     R43,
-    /// A peer that may have lost data (a suspect peer) keeps its previous match index.
+    /// Injected bug: a peer that may have lost data (a suspect peer) keeps its previous match index.
     R44,
-    /// A node applies entries that are committed but not yet durable on it.
+    /// Injected bug: a node applies entries that are committed but not yet durable on it.
     R46,
-    /// A persisted suspect state (possible data loss) is ignored at startup.
+    /// Injected bug: a persisted data loss flag is ignored at startup.
     R51,
-    /// A leader still relies on what a peer acknowledged before its restart.
+    /// Injected bug: a leader still relies on what a peer acknowledged before its restart.
     R53,
-    /// A follower silently ignores a conflict between its committed entries and the leader's log.
+    /// Injected bug: a follower silently ignores a conflict between its committed entries and the leader's log.
     R54,
-    /// Log compaction does not wait for a member that is slow to install a snapshot.
+    /// Injected bug: log compaction does not wait for a member that is slow to install a snapshot.
     R55,
 }
 

@@ -1,4 +1,4 @@
-//! Elections with pre-vote (paper §5.2, thesis §9.6).
+//! Elections with pre-vote (Raft paper §5.2, thesis §9.6).
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(crate) struct Candidate {
     requested_term: Term,
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
-    /// Token of the disk write that persists the node's own vote. The vote counts only after this write (see
+    /// Sequence number of the disk write that persists the node's own vote. The vote counts only after this write (see
     /// `Bug::R1`).
     own_vote: Option<Token>,
     timer: Timer,
@@ -85,7 +85,7 @@ impl Candidate {
         self.own_vote.is_none() && self.timer.tick()
     }
 
-    /// Handles completed writes, which may include the node's own vote.
+    /// Handles completed disk writes, which may include the node's own vote.
     pub(crate) fn on_persisted(&mut self, core: &Core) {
         if self.own_vote.is_some_and(|token| core.writes.is_durable(token)) {
             self.own_vote = None;

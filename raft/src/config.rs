@@ -2,7 +2,7 @@
 
 use crate::error::ConfigError;
 
-/// Settings of the Raft core. The driver determines the length of a tick.
+/// Settings of the Raft core. The caller determines the length of a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Ticks between two heartbeats of a leader. Default 5 (with ticks of 20 ms: 100 ms).

@@ -37,7 +37,7 @@ pub(crate) struct Core {
     pub(crate) config: Config,
     pub(crate) identity: Identity,
     pub(crate) rng: ChaCha8Rng,
-    /// Ticks since startup. The core has no other clock.
+    /// Ticks since startup. The Raft core has no other clock.
     pub(crate) now: u64,
 
     /// Highest term seen.
@@ -64,7 +64,7 @@ pub(crate) struct Core {
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
     /// number (restart counter) at which this was detected.
     pub(crate) suspicion: Option<Boot>,
-    /// Token of the disk write that clears the suspect state (possible data loss).
+    /// Sequence number of the disk write that clears the data loss flag.
     pub(crate) clear_suspicion_write: Option<Token>,
     /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
@@ -85,8 +85,8 @@ pub(crate) struct Core {
     /// The latest known boot number (restart counter) of each member; replies sent before a member's latest restart are
     /// ignored. The counter is reset with each incarnation.
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
-    /// Target index of a compaction that the driver allowed but that is deferred, because members still need some of
-    /// the entries.
+    /// Target index of a log compaction that was requested but that is deferred, because members still need some of the
+    /// entries.
     pub(crate) deferred_compaction: Option<Index>,
     /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
@@ -95,23 +95,23 @@ pub(crate) struct Core {
     /// Purpose of each pending read from disk.
     pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
     pub(crate) next_load: LoadId,
-    /// Proposals collected since the effects were last taken, to be forwarded to the leader together.
+    /// Proposals collected since the last `take_effects` call, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
     /// Local reads that are waiting for a read index from the leader.
     pub(crate) forwarded_reads: ForwardedReads,
 
-    /// Effects collected since the driver last took them.
+    /// Pending output (messages, writes, entries to apply) for the next `take_effects` call.
     pub(crate) out: Effects,
-    /// The next disk write, which is assembled until the driver takes the effects.
+    /// The next disk write, which accumulates changes until `take_effects` is called.
     pub(crate) next_write: Persist,
-    /// Whether any input was processed since the effects were last taken.
+    /// Whether any input was processed since the last `take_effects` call.
     pub(crate) is_dirty: bool,
 }
 
 /// A snapshot that the driver is creating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PendingSnapshot {
-    /// Tick of the last request.
+    /// Tick at which the snapshot was last requested.
     pub(crate) requested_at: u64,
     /// The applied index at the time of the request. The snapshot will end at this index or later.
     pub(crate) from: Index,
@@ -122,7 +122,7 @@ pub(crate) struct PendingSnapshot {
 pub(crate) enum LoadPurpose {
     /// Entries to apply.
     Apply,
-    /// Entries for this peer.
+    /// Log entries to replicate to this peer.
     Peer(NodeId),
     /// A snapshot chunk for this peer.
     Chunk(NodeId),
@@ -163,7 +163,7 @@ impl Core {
 
     /// Returns whether the current membership removes this node as a voter and is not known to be committed. This node
     /// may then have the only log that can win an election, so it must lead once more to replicate that log to the
-    /// others (thesis §4.2.2). Its own vote does not count.
+    /// others (Raft thesis §4.2.2). Its own vote does not count.
     fn is_removal_uncommitted(&self) -> bool {
         let index = self.memberships.index();
         let before = self
@@ -194,7 +194,7 @@ impl Core {
             && self.term.0 < TERM_AND_INDEX_MAX
     }
 
-    /// Picks a new randomized election timeout (paper §5.2, thesis §3.4).
+    /// Picks a new randomized election timeout (Raft paper §5.2, thesis §3.4).
     pub(crate) fn random_election_timeout(&mut self) -> u32 {
         let ticks = self.config.election_ticks;
         ticks + self.rng.next_u32() % ticks
@@ -289,7 +289,7 @@ impl Core {
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.committed,
-            "truncation at {from} would remove committed entry {}",
+            "log truncation at index {from} would remove committed entry {}",
             self.committed
         );
         self.log.truncate_from(from, previous);
@@ -393,8 +393,8 @@ impl Core {
             {
                 self.emit_entries_to_apply(entries);
             }
-            // The entries do not match the log. The log reader reports such errors itself; this only prevents
-            // an immediate retry.
+            // The entries read from disk do not match the log. The log reader reports such errors itself; this only
+            // prevents an immediate retry.
             _ => self.apply_paused_until = self.now + 1,
         }
     }
@@ -546,7 +546,7 @@ impl Core {
         self.next_write.compact_to = Some(base);
         assert!(
             self.memberships.configuration_at_index(base.id.index).is_some(),
-            "no membership exists at the compaction point"
+            "no cluster membership is recorded at the log compaction point"
         );
     }
 

@@ -10,13 +10,13 @@ use crate::membership::Configuration;
 use crate::message::{Message, ProposalOutcome, SnapshotMeta};
 use crate::types::{HardState, Index, LoadId, LogBase, NodeId, ReadId, Term, Token};
 
-/// Work for the driver. The fields are independent of each other unless stated otherwise. In particular, the leader
-/// writes to its disk in parallel with replicating to its followers.
+/// The I/O that the caller must perform, like `Ready` in etcd-io/raft. The fields are independent of each other unless
+/// stated otherwise. In particular, the leader writes to its disk in parallel with replicating to its followers.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Effects {
-    /// Messages that may be sent without waiting for `persist`. The transport should keep the order of
-    /// messages to the same member, but the core also works if it does not.
+    /// Messages that may be sent without waiting for `persist`. The transport should keep the order of messages to the
+    /// same member, but the Raft core also works if it does not.
     pub send: Vec<(NodeId, Message)>,
     /// Data to write to disk. Writes must be performed in token order, without skipping any. Several may
     /// share one sync.
@@ -42,7 +42,7 @@ pub struct Effects {
 /// A single atomic write. The fields must be applied in the order in which they are declared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Persist {
-    /// Token with which the driver confirms this write and every earlier one.
+    /// Sequence number with which the driver confirms this write and every earlier one.
     pub token: Token,
     /// A chunk of the snapshot being received.
     pub chunk: Option<ChunkWrite>,
@@ -57,10 +57,9 @@ pub struct Persist {
     pub hard_state: Option<HardState>,
     /// Delete all entries up to and including this one. They are durable in the state machine.
     pub compact_to: Option<LogBase>,
-    /// This node has detected that it is missing entries it had acknowledged, and must record its suspect
-    /// state (possible data loss) with the current boot number.
+    /// Whether to persist that this node has lost acknowledged entries, together with its current restart counter.
     pub raise_suspicion: bool,
-    /// Clear the suspect state (possible data loss).
+    /// Whether to clear the persisted flag that this node may have lost data.
     pub clear_suspicion: bool,
     /// Votes, vote requests and acknowledgements. They are valid only once all of the above is durable, so they must
     /// not be sent earlier (etcd-io/raft calls these attached responses).
@@ -142,7 +141,7 @@ pub enum RoleKind {
     Learner,
     /// Follows a leader or waits for one.
     Follower,
-    /// Runs a pre-vote to check whether it would win an election (thesis §9.6).
+    /// Runs a pre-vote to check whether it would win an election (Raft thesis §9.6).
     PreCandidate,
     /// Requests votes.
     Candidate,

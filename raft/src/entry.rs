@@ -7,9 +7,9 @@ use crate::types::{Checksum, EntryId, Index, Term};
 /// Kind of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EntryKind {
-    /// The empty entry a leader appends at the start of its term (thesis §6.4, paper §8).
+    /// The empty entry a leader appends at the start of its term (Raft thesis §6.4, paper §8).
     Noop,
-    /// A command for the state machine. The core does not interpret it.
+    /// A command for the state machine. The Raft core does not interpret it.
     Command,
     /// An encoded [`crate::Configuration`]. It takes effect as soon as it is appended.
     Configuration,

@@ -12,13 +12,13 @@ pub enum Refusal {
     #[error("not the leader; the leader is node {0}")]
     NotLeader(NodeId),
     /// Too many entries are waiting to be committed. The caller may retry later.
-    #[error("too many uncommitted bytes")]
+    #[error("the uncommitted Raft log entries exceed the size limit")]
     Overloaded,
     /// The disk of this node, or of too many members, is nearly full.
-    #[error("disk space is low on a quorum")]
+    #[error("disk space is low on the leader or on too many members")]
     LowOnSpace,
     /// The entry exceeds the maximum size.
-    #[error("the entry exceeds the size limit")]
+    #[error("the log entry exceeds the size limit")]
     TooLarge,
     /// Leadership is being transferred.
     #[error("leadership is being transferred")]
@@ -32,8 +32,8 @@ pub enum Refusal {
     /// The node is not a member.
     #[error("node {0} is not a member")]
     UnknownMember(NodeId),
-    /// The node ID belongs to a member with another incarnation, which must be removed first.
-    #[error("node {0} is a member with a different incarnation")]
+    /// The node ID belongs to a member with another incarnation (data directory ID), which must be removed first.
+    #[error("node {0} is already a member with a different data directory")]
     OtherIncarnation(NodeId),
     /// The address belongs to another member.
     #[error("the address is already used by node {0}")]
@@ -41,8 +41,8 @@ pub enum Refusal {
     /// The change would remove the last voter.
     #[error("the last voter cannot be removed")]
     LastVoter,
-    /// The target of a transfer cannot lead: it is a learner, may have lost data, is low on disk space, or lags too far
-    /// behind.
+    /// The target of a leadership transfer cannot lead: it is a learner, may have lost data, is low on disk space, or
+    /// lags too far behind.
     #[error("node {0} cannot become the leader now")]
     CannotLead(NodeId),
 }

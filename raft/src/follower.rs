@@ -37,7 +37,7 @@ impl Follower {
     }
 
     /// Returns whether a leader was heard from within the minimum election timeout. During that time this node votes
-    /// for no other candidate, so a node that cannot reach the leader does not disrupt it (thesis §4.2.3).
+    /// for no other candidate, so a node that cannot reach the leader does not disrupt it (Raft thesis §4.2.3).
     pub(crate) fn has_live_leader(&self, election_ticks: u32) -> bool {
         self.leader.is_some() && self.timer.elapsed < election_ticks
     }
@@ -94,7 +94,7 @@ impl Core {
 
     // --- appends ------------------------------------------------------------------------------
 
-    /// Handles an append of the current leader, which may be empty (paper §5.3).
+    /// Handles an append of the current leader, which may be empty (Raft paper §5.3).
     pub(crate) fn on_append(&mut self, from: NodeId, append: Append) {
         let Some(configurations) = validate_append(&append, self) else {
             return;
@@ -306,7 +306,8 @@ impl Core {
         if reply.requester_boot != self.identity.boot {
             return;
         }
-        // The responder was no longer the leader. The reads stay pending and are sent to the next leader.
+        // The node that answered the read index request was no longer the leader. The reads stay pending and are sent
+        // to the next leader.
         if matches!(reply.result, Err(Refusal::NoLeader | Refusal::NotLeader(_))) {
             return;
         }

@@ -12,7 +12,7 @@ impl Raft {
     /// up for every tick.
     pub fn deferrable_ticks(&self) -> u32 {
         let core = &self.core;
-        // Each kind of pending work below is retried after some ticks.
+        // Pending work is retried on a timer, so no tick may be deferred while there is any.
         let has_work = self.has_effects()
             || core.deferred_compaction.is_some()
             || core.pending_snapshot.is_some()

@@ -1,4 +1,4 @@
-//! Events that the driver passes to the core.
+//! Events that the driver passes to the Raft core.
 
 use bytes::Bytes;
 
@@ -38,15 +38,15 @@ pub enum Input {
     Applied(Index),
     /// All entries up to this index are durable in the state machine, so the log may be compacted up to it.
     Compact(Index),
-    /// Response to a [`crate::Load`].
+    /// Result of a disk read ([`crate::LoadRequest`]).
     Loaded {
         /// ID of the request.
         id: LoadId,
         /// The data that was read.
         result: LoadResult,
     },
-    /// The snapshot requested by [`crate::SnapshotWork::Create`] is complete and synced on this node's disk. `None` if it
-    /// could not be created; the core requests it again when needed.
+    /// The snapshot requested by [`crate::SnapshotWork::Create`] is complete and synced on this node's disk. `None` if
+    /// it could not be created; the Raft core requests it again when needed.
     SnapshotCreated(Option<SnapshotMeta>),
     /// The state machine has loaded the snapshot of [`crate::SnapshotWork::Install`].
     Installed(SnapshotMeta),
@@ -61,7 +61,7 @@ pub enum Input {
     KeepMax(u64),
 }
 
-/// The response to a [`crate::Load`].
+/// Result of a disk read ([`crate::LoadRequest`]).
 #[derive(Clone, Debug)]
 pub enum LoadResult {
     /// Consecutive entries from the start of the range: at least one, at most as many as requested.

@@ -41,8 +41,8 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// Starts a term. Appends the no-op (paper §8; see `Bug::R4`) and initially assumes that every peer
-    /// has the complete log.
+    /// Starts a term. Appends the no-op (Raft paper §8; see `Bug::R4`) and initially assumes that every peer has the
+    /// complete log.
     pub(crate) fn new(core: &mut Core) -> Leader {
         let mut leader = Leader {
             peers: BTreeMap::new(),
@@ -116,7 +116,7 @@ impl Leader {
     }
 
     /// Steps down if no quorum has responded within an election timeout. Another node may already be the leader, and
-    /// clients should not wait for this one (thesis §6.2).
+    /// clients should not wait for this one (Raft thesis §6.2).
     fn check_quorum(&mut self, core: &Core) {
         let is_heard = |id: NodeId| {
             id == core.id()
@@ -403,9 +403,9 @@ impl Leader {
         }
     }
 
-    /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current
-    /// term. An older entry may still be replaced even if a majority has stored it (paper §5.4.2 and figure
-    /// 8; see `Bug::R3`).
+    /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current term. An
+    /// older entry may still be replaced even if a majority has stored it (Raft paper §5.4.2 and figure 8; see
+    /// `Bug::R3`).
     pub(crate) fn maybe_commit(&mut self, core: &mut Core) {
         let own = if core.is_bug_injected(Bug::R2) {
             core.log.last().index
@@ -435,8 +435,8 @@ impl Leader {
             self.on_noop_committed(core);
         }
         if core.memberships.index() <= core.committed && !core.is_voter() {
-            // The leader's own removal is committed (thesis §4.2.2). The messages sent before it steps down
-            // notify the other members.
+            // The leader's own removal is committed (Raft thesis §4.2.2). The messages sent before it steps down notify
+            // the other members.
             self.must_step_down = true;
         }
     }
@@ -472,7 +472,7 @@ impl Leader {
         self.retry_transfer(from);
     }
 
-    /// Queues a read. It waits until the no-op is committed (thesis §6.4) and a quorum has acknowledged a later
+    /// Queues a read. It waits until the no-op is committed (Raft thesis §6.4) and a quorum has acknowledged a later
     /// heartbeat.
     pub(crate) fn queue_read(&mut self, core: &mut Core, reader: PendingRead) {
         if let Err(rejection) = self.reads.add(reader, core.now, core.config.readers_max) {
@@ -539,7 +539,7 @@ impl Leader {
 
     // --- end of a step batch, and stepping down -----------------------------------------------
 
-    /// Performs the work that is deferred until the end of a batch of inputs.
+    /// Performs the leader's work, such as replication, that is deferred until the end of a batch of inputs.
     pub(crate) fn finish_step_batch(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);

@@ -26,7 +26,7 @@
 //!
 //! | field | action | response |
 //! |---|---|---|
-//! | `snapshot_send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
+//! | `send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
 //! | `persist` | write in token order, never skipping one; several may share one sync. Then send `then_send` | [`Input::Persisted`] |
 //! | `load` | read from disk, in any order, on any thread | [`Input::Loaded`], always exactly one |
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
@@ -46,7 +46,7 @@
 //!    earlier ones.
 //! 4. A changed term or vote must be durable wherever recovery looks for it before `then_send` is sent. `hard_state`
 //!    also accompanies entries; then only `commit` is new, and losing it is harmless.
-//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `LoadResult`, `SnapshotCreated` and
+//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `Loaded`, `SnapshotCreated` and
 //!    `Installed` may arrive late; stale ones are ignored.
 //! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
 //! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied again, so
@@ -138,7 +138,7 @@
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
 //! | tick coalescing | `idle` | this crate |
 //!
-//! # Seeded bugs
+//! # Injected bugs
 //!
 //! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<Bug>` that switches one guard off; see [`Bug`]
 //! for the list. Comments refer to the hazards behind these guards by the same names: R1, R2, R3, R4, R5, R5Rollback,

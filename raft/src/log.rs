@@ -25,7 +25,7 @@ pub(crate) struct Log {
     base: LogBase,
     /// First index and term of each run of entries with the same term, ascending in both.
     runs: VecDeque<(Index, Term)>,
-    /// Last entry; equal to the base if the log is empty.
+    /// Last entry; equal to the compaction point if the log is empty.
     last: EntryId,
     /// Checksum of the last entry, which the next entry includes.
     last_checksum: Checksum,
@@ -55,15 +55,15 @@ impl Log {
         let runs = VecDeque::from(recovered.terms.clone());
         if last.index == base.id.index {
             assert!(last == base.id, "an empty log must end at its compaction point");
-            assert!(runs.is_empty(), "an empty log must have no term ranges");
+            assert!(runs.is_empty(), "an empty log must not list any entry terms");
         } else {
             assert!(
                 runs.front().is_some_and(|run| run.0 == base.id.index.next()),
-                "the first term range must start right after the compaction point"
+                "the log's index-to-term map must start right after the compaction point"
             );
             assert!(
                 runs.back().is_some_and(|run| run.1 == last.term),
-                "the last term range must have the term of the last entry"
+                "the log's index-to-term map must end with the term of the last entry"
             );
         }
         assert!(
@@ -119,7 +119,7 @@ impl Log {
             return Some(*term);
         }
         let after = self.runs.partition_point(|(first, _)| *first <= index);
-        assert!(after > 0, "no term range contains index {index}");
+        assert!(after > 0, "no term is recorded for log index {index}");
         Some(self.runs[after - 1].1)
     }
 
@@ -128,9 +128,9 @@ impl Log {
         self.term(id.index) == Some(id.term)
     }
 
-    /// The last entry at or before `asked.index` whose term is not higher than `asked.term`, but not before the base.
-    /// This is the last point at which this log can match a log that contains `asked`. It lets the leader skip entire
-    /// terms when backtracking (paper §5.3, end).
+    /// The last entry at or before `asked.index` whose term is not higher than `asked.term`, but not before the
+    /// compaction point. This is the last point at which this log can match a log that contains `asked`. It lets the
+    /// leader skip entire terms when backtracking (Raft paper §5.3, end).
     pub(crate) fn last_possible_match(&self, asked: EntryId) -> EntryId {
         let mut index = asked.index.min(self.last.index);
         for (first, term) in self.runs.iter().rev() {
@@ -145,7 +145,7 @@ impl Log {
         self.base.id
     }
 
-    /// Creates the next entry.
+    /// Creates the entry that follows the last log entry, without appending it.
     pub(crate) fn create_next_entry(&self, term: Term, kind: EntryKind, payload: Bytes) -> Entry {
         Entry::with_checksum(
             EntryId {
@@ -191,7 +191,7 @@ impl Log {
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.base.id.index,
-            "truncation at {from} reaches the compaction point {}",
+            "log truncation at index {from} reaches the compaction point {}",
             self.base.id.index
         );
         assert!(
@@ -205,7 +205,7 @@ impl Log {
         if let Some(known) = self.checksum(kept) {
             assert!(
                 known == previous,
-                "checksum chain mismatch in truncation at {from}"
+                "checksum mismatch in the entry before log truncation index {from}"
             );
         }
         while let Some(entry) = self.cache.back() {
@@ -360,8 +360,8 @@ impl Log {
     }
 }
 
-/// Number of size samples per `retained_bytes`. Positions between two samples are interpolated, so a compaction is
-/// accurate to about 1% of that size.
+/// Number of samples of the cumulative log size per `retained_bytes`. Sizes in between are interpolated, so a
+/// compaction is accurate to about 1% of `retained_bytes`.
 const SIZE_SAMPLES_PER_WINDOW: u64 = 128;
 
 /// Approximate size of the log up to each index.
@@ -371,7 +371,7 @@ struct SizeSamples {
     marks: VecDeque<(Index, u64)>,
     /// Cumulative size of the log up to its last entry.
     total: u64,
-    /// Number of bytes between two samples.
+    /// Number of log bytes between two samples of the cumulative log size.
     step: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Memberships and their changes: joint consensus (thesis §4.3) with learners (§4.2.1).
+//! Memberships and their changes: joint consensus (Raft thesis §4.3) with learners (§4.2.1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::types::{Incarnation, Index, NodeId};
 pub struct Member {
     /// ID of the member.
     pub id: NodeId,
-    /// The member's incarnation. Messages from another incarnation are not from this member.
+    /// The member's incarnation (data directory ID). Messages from another incarnation are not from this member.
     pub incarnation: Incarnation,
     /// The member's peer address, as `host:port`.
     pub address: String,
@@ -91,7 +91,7 @@ impl Configuration {
         self.members.contains_key(&id) && !self.is_voter(id)
     }
 
-    /// The incarnation of a member.
+    /// The incarnation (data directory ID) of a member.
     pub fn member_incarnation(&self, id: NodeId) -> Option<Incarnation> {
         self.members.get(&id).map(|member| member.incarnation)
     }
@@ -224,7 +224,7 @@ impl Configuration {
         out.push(ENCODING_VERSION);
         out.extend_from_slice(&(self.members.len() as u16).to_le_bytes());
         for (id, member) in &self.members {
-            assert!(*id == member.id, "member {} is stored under ID {id}", member.id);
+            assert!(*id == member.id, "member {} is stored under the wrong node ID {id}", member.id);
             assert!(
                 member.address.len() <= ADDRESS_BYTES_MAX,
                 "the address of node {id} is too long"
@@ -332,8 +332,8 @@ impl<'a> Reader<'a> {
 
 /// All memberships in the log: the one in effect at the compaction point and all later ones.
 ///
-/// A configuration takes effect as soon as it is appended (thesis §4.1), so the last one applies. If its
-/// entry is truncated, the previous one takes effect again (see `Bug::R5`).
+/// A configuration takes effect as soon as it is appended (Raft thesis §4.1), so the last one applies. If its entry is
+/// truncated, the previous one takes effect again (see `Bug::R5`).
 #[derive(Clone, Debug)]
 pub(crate) struct Memberships {
     /// Index and configuration, ascending by index. Never empty; the first one is at or before the compaction
@@ -349,7 +349,7 @@ impl Memberships {
         if history.first().is_none_or(|(index, _)| *index > base) {
             assert!(
                 base == Index(0),
-                "no membership exists at the compaction point {base}"
+                "no cluster membership is recorded at the log compaction point {base}"
             );
             history.insert(0, (base, Configuration::default()));
         }
@@ -399,7 +399,7 @@ impl Memberships {
         self.history.len() != before
     }
 
-    /// Called after the log was compacted up to `base`.
+    /// Drops the memberships that are obsolete after a log compaction up to `base`.
     pub(crate) fn compact_to(&mut self, base: Index) {
         let kept = self
             .history
@@ -409,7 +409,7 @@ impl Memberships {
         self.history.drain(..kept);
     }
 
-    /// Called after the log was reset to a snapshot.
+    /// Replaces all memberships with that of the snapshot to which the log was reset.
     pub(crate) fn reset(&mut self, base: Index, configuration: Configuration) {
         self.history = vec![(base, configuration)];
     }

@@ -15,14 +15,14 @@ pub struct Message {
     /// The sender and its current state.
     pub sender: Sender,
     /// The sender's term. Pre-vote requests and granted pre-votes contain the requested term in the body instead, so
-    /// that a pre-vote never raises the receiver's term (thesis §9.6).
+    /// that a pre-vote never raises the receiver's term (Raft thesis §9.6).
     pub term: Term,
     /// The message body.
     pub body: Body,
 }
 
-/// The sender of a message. It is part of every message, so that a reply from an earlier incarnation of a node, or from
-/// before its restart, can be recognised.
+/// The sender of a message. It is part of every message, so that a reply from an earlier incarnation (data directory
+/// ID) of a node, or from before its restart, can be recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sender {
     /// Node ID.
@@ -66,14 +66,14 @@ pub enum Body {
     Forward(Vec<Proposal>),
     /// Results of forwarded proposals.
     ForwardReply(Vec<ProposalOutcome>),
-    /// A follower's request for an index at which a read is linearizable (thesis §6.4).
+    /// A follower's request for an index at which a read is linearizable (Raft thesis §6.4).
     ReadIndex(Vec<ReadId>),
     /// Reply to [`Body::ReadIndex`].
     ReadIndexReply(ReadIndexReply),
-    /// Instructs the target of a leadership transfer to start an election immediately (thesis §3.10).
+    /// Instructs the target of a leadership transfer to start an election immediately (Raft thesis §3.10).
     TimeoutNow,
-    /// Clears the receiver's suspect state (possible data loss), because its log again contains everything it could
-    /// have acknowledged.
+    /// Clears the receiver's data loss flag, because its log again contains everything it could have
+    /// acknowledged.
     Cleared(SuspicionCleared),
 }
 
@@ -98,7 +98,7 @@ pub struct VoteReply {
     pub granted: bool,
 }
 
-/// Entries of the leader's log (paper §5.3).
+/// Entries of the leader's log (Raft paper §5.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
     /// The entry before `entries`.
@@ -148,7 +148,7 @@ pub struct Heartbeat {
 /// during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcknowledgedEntry {
-    /// Incarnation of the member that acknowledged the entry.
+    /// Incarnation (data directory ID) of the member that acknowledged the entry.
     pub incarnation: Incarnation,
     /// ID of the acknowledged entry; its term is 0 if the leader has already compacted it.
     pub entry: EntryId,
@@ -239,8 +239,8 @@ pub struct ReadIndexReply {
     pub requester_boot: Boot,
 }
 
-/// Clears a node's suspect state (possible data loss). Only valid for the two boot numbers (restart counters) given
-/// here.
+/// The leader's confirmation that a node which may have lost data has caught up. Only valid if both restart counters
+/// match the node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SuspicionCleared {
     /// The boot number (restart counter) at which the node detected possible data loss.

@@ -121,7 +121,7 @@ impl Raft {
         Ok(raft)
     }
 
-    /// Disables startup safeguards if a test has enabled the corresponding bug.
+    /// Disables startup safeguards if a test has injected the bug that they prevent.
     fn apply_injected_bugs(&mut self, base: Index) {
         if self.core.is_bug_injected(Bug::R16) {
             self.core.applying = base;
@@ -352,7 +352,7 @@ impl Raft {
         let is_reply = is_reply(&message.body);
         match self.core.configuration().member_incarnation(sender.id) {
             // An unknown sender may have been added by an entry that this node does not have yet. So messages from
-            // leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
+            // leaders and candidates are accepted (Raft thesis §4.1). Replies and client requests are not.
             None => is_reply || is_client_request(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.
@@ -397,7 +397,7 @@ impl Raft {
         }
     }
 
-    /// Applies the term rules (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
+    /// Applies the term rules (Raft paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
     /// processing of the message should continue.
     fn apply_term_rules(&mut self, message: &Message) -> bool {
         let from = message.sender.id;
@@ -493,7 +493,7 @@ impl Raft {
     /// leader.
     fn accept_leader(&mut self, from: NodeId) -> bool {
         match &mut self.role {
-            // One term cannot have two leaders (paper §5.2), so this node or the sender is faulty.
+            // One term cannot have two leaders (Raft paper §5.2), so this node or the sender is faulty.
             Role::Leader(_) => false,
             Role::Follower(follower) if follower.leader.is_some_and(|leader| leader != from) => false,
             Role::Follower(follower) => {
@@ -701,7 +701,8 @@ impl Raft {
 
     // --- end of a step batch ------------------------------------------------------------------
 
-    /// Completes the effects of all inputs since the last call of [`Raft::take_effects`].
+    /// Assembles the messages and disk writes that result from all inputs since the last call of
+    /// [`Raft::take_effects`].
     fn finish_step_batch(&mut self) {
         let leader = self.leader();
         match &mut self.role {

@@ -41,11 +41,11 @@ pub(crate) struct Progress {
     pub(crate) suspect: Option<SuspectPeerState>,
     /// Free space on the peer's disk, according to its last message.
     pub(crate) space: DiskSpaceLevel,
-    /// Catch-up round of a learner.
+    /// Progress of a learner in catching up with the leader's log.
     pub(crate) round: CatchUpRound,
 }
 
-/// How entries are sent to a peer (thesis §10.2.2; the states are named as in etcd-io/raft).
+/// How entries are sent to a peer (Raft thesis §10.2.2; the states are named as in etcd-io/raft).
 #[derive(Debug)]
 pub(crate) enum ReplicationMode {
     /// The match index is unknown. One append is sent at a time.
@@ -62,10 +62,12 @@ pub(crate) enum ReplicationMode {
     Snapshot(Box<OutgoingSnapshot>),
 }
 
-/// A peer that does not count towards a quorum until its log again contains everything it could have acknowledged.
+/// A peer that may have lost data. It does not count towards a quorum until its log again contains everything it could
+/// have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SuspectPeerState {
-    /// The boot number (restart counter) at which the peer detected possible data loss. Identifies this suspect period.
+    /// The boot number (restart counter) at which the peer detected possible data loss. Distinguishes one loss from the
+    /// next.
     pub(crate) since: Boot,
     /// The peer counts towards quorums again when its log is durable up to this index. It is the leader's last index at
     /// the time when the leader committed its no-op or learned of the peer's possible data loss, whichever was later.
@@ -83,13 +85,13 @@ pub(crate) struct StaleAckBugs {
     pub(crate) in_suspects: bool,
 }
 
-/// A learner catches up in rounds (thesis §4.2.1). When a round takes less than an election timeout, the learner may
-/// become a voter, because the next round would be even shorter.
+/// A learner catches up in rounds (Raft thesis §4.2.1). When a round takes less than an election timeout, the learner
+/// may become a voter, because the next round would be even shorter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CatchUpRound {
-    /// The leader's last index at the start of the round.
+    /// The leader's last index at the start of the learner's catch-up round.
     pub(crate) target: Index,
-    /// Tick at which the round began.
+    /// Tick at which the learner's catch-up round began.
     pub(crate) started: u64,
     /// Whether the learner reached `target` within an election timeout.
     pub(crate) is_done: bool,
@@ -133,7 +135,7 @@ impl Progress {
         }
     }
 
-    /// Heartbeat round that counts towards a read quorum.
+    /// The last heartbeat that the peer acknowledged, as counted towards a ReadIndex quorum.
     pub(crate) fn quorum_heartbeat_round(&self) -> u64 {
         if self.suspect.is_some() {
             0

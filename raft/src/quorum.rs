@@ -1,4 +1,4 @@
-//! Majorities in one set of voters, or in both sets of a joint configuration (thesis §4.3).
+//! Majorities in one set of voters, or in both sets of a joint configuration (Raft thesis §4.3).
 //!
 //! These functions run for every acknowledgement, so they do not allocate. Sets of voters are small.
 

@@ -1,4 +1,4 @@
-//! Decides which entries to send to each peer (paper §5.3, thesis §10.2).
+//! Decides which entries to send to each peer (Raft paper §5.3, thesis §10.2).
 //!
 //! This runs once at the end of a batch of inputs, so that all its proposals share their messages. A peer is
 //! probed until its match index is known. Then entries are pipelined, within a window. A peer that needs

@@ -23,21 +23,21 @@ use crate::types::{DiskSpaceLevel, NodeId, Token};
 #[derive(Debug)]
 pub(crate) struct IncomingSnapshot {
     meta: SnapshotMeta,
-    /// Everything before this offset was submitted for writing.
+    /// All snapshot data before this offset was submitted for writing.
     received: u64,
     stage: InstallStage,
 }
 
-/// Progress of the installation.
+/// Progress of a snapshot installation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum InstallStage {
     /// Waiting for more chunks.
     ReceivingChunks,
     /// The last chunk is being written.
     Completing(Token),
-    /// The log reset is being written.
+    /// The reset of the log to the snapshot is being written to disk.
     Resetting(Token),
-    /// The state machine is loading the file.
+    /// The state machine is loading the snapshot file.
     Installing,
 }
 
@@ -101,8 +101,8 @@ impl Core {
         }
     }
 
-    /// Confirms to the leader that the file is complete and being installed. A leader that sent another snapshot gets
-    /// no confirmation and retries.
+    /// Confirms to the leader that the snapshot file is complete and being installed. A leader that sent another
+    /// snapshot gets no confirmation and retries.
     fn reply_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
         if self
             .receiving
@@ -159,7 +159,7 @@ impl Core {
         }
     }
 
-    /// Continues the installation after writes up to `token` have become durable.
+    /// Continues the snapshot installation after disk writes up to `token` have become durable.
     pub(crate) fn advance_install(&mut self) {
         let Some(receiving) = &self.receiving else { return };
         match receiving.stage {

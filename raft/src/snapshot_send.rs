@@ -21,17 +21,17 @@ use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId};
 pub(crate) struct OutgoingSnapshot {
     /// The snapshot; `None` while no snapshot is recent enough for the log to continue from it.
     meta: Option<SnapshotMeta>,
-    /// The peer has written everything before this offset.
+    /// The peer has written all snapshot data before this offset.
     acked: u64,
-    /// Everything before this offset was sent. acked <= sent.
+    /// All snapshot data before this offset was sent. acked <= sent.
     sent: u64,
-    /// Whether a progress query was sent since the transfer started or a message may have been lost.
+    /// Whether the peer was asked for its snapshot offset since the transfer began, or since the last possible loss.
     is_query_sent: bool,
     /// Whether the peer has replied at least once.
     has_replied: bool,
     /// Ticks since the last reply about this snapshot.
     idle: u32,
-    /// Ticks without a reply after which the peer is queried again.
+    /// Ticks without a reply after which the peer is asked again for its snapshot offset.
     query_timeout_ticks: u32,
     /// The offset to which `sent` was last rewound. A second rejection because of the same missing chunk is ignored.
     rewound: Option<u64>,
@@ -40,8 +40,8 @@ pub(crate) struct OutgoingSnapshot {
     unanswered: VecDeque<u64>,
 }
 
-/// Maximum number of tracked in-flight offsets. Only repeated progress queries can exceed it, and they are
-/// interchangeable.
+/// Maximum number of tracked offsets of unanswered snapshot messages. Only repeated, identical progress queries can
+/// exceed it.
 const INFLIGHT_OFFSETS_MAX: usize = 64;
 
 impl OutgoingSnapshot {
@@ -63,7 +63,7 @@ impl OutgoingSnapshot {
         self.meta.as_ref()
     }
 
-    /// Schedules a progress query, because chunks or replies may be lost.
+    /// Schedules a query for the peer's snapshot offset, because chunks or replies may be lost.
     fn schedule_progress_query(&mut self) {
         self.is_query_sent = false;
         self.idle = 0;
@@ -88,7 +88,7 @@ impl OutgoingSnapshot {
     }
 }
 
-/// Records that a chunk or query with this offset was sent.
+/// Records that a snapshot chunk or progress query with this offset was sent.
 fn record_sent_offset(unanswered: &mut VecDeque<u64>, offset: u64) {
     if unanswered.len() == INFLIGHT_OFFSETS_MAX {
         unanswered.pop_front();
@@ -164,7 +164,7 @@ impl Core {
     }
 }
 
-/// Number of election timeouts after which a missing snapshot is requested again.
+/// Number of election timeouts after which a snapshot that has not been created yet is requested again.
 const SNAPSHOT_RETRY_TIMEOUTS: u64 = 4;
 
 /// Maximum time without a reply, in election timeouts, after which a peer's progress is queried again.

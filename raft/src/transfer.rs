@@ -1,4 +1,4 @@
-//! Leadership transfer (thesis §3.10).
+//! Leadership transfer (Raft thesis §3.10).
 //!
 //! During a transfer, proposals are rejected so that the target can catch up. The leader then sends `TimeoutNow` to the
 //! target. If the target has not become the leader within an election timeout, the current leader continues.

@@ -34,23 +34,25 @@ id! {
     Incarnation
 }
 id! {
-    /// Restart counter within an incarnation. It is incremented and synced before the node sends any message.
+    /// Restart counter within an incarnation (data directory ID). It is incremented and synced before the node sends
+    /// any message.
     Boot
 }
 id! {
-    /// Identifies a [`crate::Persist`]. Strictly increasing within one run.
+    /// Sequence number of a disk write ([`crate::Persist`]). Strictly increasing until the process restarts.
     Token
 }
 id! {
-    /// Identifies a reader that waits for a read index. Never reused, not even by another incarnation.
+    /// Identifies a reader that waits for a read index. Never reused, not even by another incarnation (data directory
+    /// ID).
     ReadId
 }
 id! {
-    /// Identifies a proposal for its proposer. The core only returns it and does not interpret it.
+    /// Identifies a proposal for its proposer. The Raft core only returns it and does not interpret it.
     ProposalId
 }
 id! {
-    /// Identifies a [`crate::Load`].
+    /// Identifies a disk read ([`crate::LoadRequest`]).
     LoadId
 }
 
@@ -73,8 +75,8 @@ impl Term {
     }
 }
 
-/// Index and term of an entry. Two logs that contain entries with the same ID are identical up to that entry (paper
-/// §5.3, Log Matching).
+/// Index and term of an entry. Two logs that contain entries with the same ID are identical up to that entry (Raft
+/// paper §5.3, Log Matching).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EntryId {
     /// Term of the leader that appended the entry.
@@ -84,8 +86,8 @@ pub struct EntryId {
 }
 
 impl EntryId {
-    /// Whether a log with this last entry is "at least as up-to-date" (paper §5.4.1): the later term wins, then the
-    /// longer log.
+    /// Whether a log with this last entry is "at least as up-to-date" (Raft paper §5.4.1): the later term wins, then
+    /// the longer log.
     pub fn is_up_to_date_with(self, other: EntryId) -> bool {
         (self.term, self.index) >= (other.term, other.index)
     }
@@ -122,8 +124,8 @@ pub enum DiskSpaceLevel {
     /// Free space is above the reserved minimum. All entries are accepted.
     #[default]
     Ample,
-    /// Free space is below the reserved minimum. Only essential proposals are accepted, and followers only
-    /// append small entries.
+    /// Free space is below the reserved minimum. Only essential proposals, such as deletions, are accepted, and
+    /// followers only append small entries.
     Low,
     /// Free space is below a quarter of the reserved minimum. No entries are accepted.
     Critical,

@@ -22,9 +22,9 @@ struct PendingWrite {
 /// Tracks the disk writes that were submitted but are not durable yet.
 #[derive(Debug)]
 pub(crate) struct WriteTracker {
-    /// Token of the next disk write, which has not been submitted yet.
+    /// Sequence number of the next disk write, which has not been submitted yet.
     next: Token,
-    /// Newest confirmed token; 0 before the first one.
+    /// Sequence number of the newest completed disk write; 0 before the first one.
     confirmed: Token,
     /// Pending writes, oldest first.
     pending: VecDeque<PendingWrite>,
@@ -47,7 +47,7 @@ impl WriteTracker {
         }
     }
 
-    /// Returns the token of the next disk write, which has not been submitted yet.
+    /// Returns the sequence number of the next disk write, which has not been submitted yet.
     pub(crate) fn next_token(&self) -> Token {
         self.next
     }
@@ -76,7 +76,7 @@ impl WriteTracker {
         self.submitted
     }
 
-    /// Submits the write being assembled. After this write, the log ends at `last`.
+    /// Submits the next disk write. After this write, the log ends at `last`.
     pub(crate) fn submit(&mut self, promise: Option<(Term, Option<NodeId>)>, last: Index) -> Token {
         let token = self.next;
         self.next = Token(token.0 + 1);
@@ -96,14 +96,14 @@ impl WriteTracker {
         }
     }
 
-    /// Records that the write being assembled shortens the log on disk to `last`.
+    /// Records that the next disk write shortens the log on disk to `last`.
     pub(crate) fn rewind_to(&mut self, last: Index) {
         self.submitted = last;
     }
 
     /// Handles the completion of all writes up to `token`. Returns the index up to which the log is now durable.
     pub(crate) fn confirm(&mut self, token: Token) -> Option<Index> {
-        assert!(token < self.next, "write {token} was confirmed but never issued");
+        assert!(token < self.next, "disk write {token} was reported as complete but never submitted");
         self.confirmed = self.confirmed.max(token);
         let mut proven = None;
         while let Some(claim) = self.pending.front() {

@@ -7,8 +7,8 @@
 //! SIM_SEED=17 SIM_TRACE=1 cargo test -p raft --test sim single_seed   one seed, every event on stderr
 //! SIM_SEEDS=100000 SIM_STEPS=5000 cargo test -p raft --test sim random_seeds -- --nocapture
 //!                                                                  a long run over fresh seeds
-//! SIM_FAILURES=10 ...                                              goes on until so many seeds have failed
-//! cargo test -p raft --test sim --features seeded-bugs injected    the simulator finds its seeded bugs
+//! SIM_FAILURES=10 ...                                              continues until this many seeds have failed
+//! cargo test -p raft --test sim --features seeded-bugs injected    the simulator finds its injected bugs
 //! ```
 //!
 //! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not count. A batch
@@ -36,7 +36,7 @@ mod sim {
 use sim::batch::{self, Batch, env_number};
 use sim::world::SimOptions;
 
-/// Number of steps per seed before the healing phase.
+/// Number of simulation steps per seed before fault injection stops.
 const STEPS_PER_SEED: u64 = 5_000;
 
 /// Number of seeds that are the same in every CI run.
@@ -103,7 +103,7 @@ fn injected_driver_bugs_are_detected() {
     }
 }
 
-/// Each bug injected into the core is detected within the fixed seeds of CI.
+/// Each bug injected into the Raft core is detected within the fixed seeds of CI.
 #[cfg(feature = "seeded-bugs")]
 #[test]
 fn injected_core_bugs_are_detected() {

@@ -107,7 +107,7 @@ impl BackupFile {
             reason: reason.to_owned(),
         };
         let error = |source: io::Error| match source.kind() {
-            io::ErrorKind::UnexpectedEof => wrong("the file is truncated"),
+            io::ErrorKind::UnexpectedEof => wrong("the backup file is truncated"),
             io::ErrorKind::IsADirectory => wrong("the path is a directory"),
             io::ErrorKind::NotFound => OpenError::NoBackup { path: path.clone() },
             _ => OpenError::io("cannot read", &path, source),

@@ -17,7 +17,7 @@ const BALLAST_BYTES: u64 = 4 << 20;
 /// Space that is released in addition to the size of a write, for file system metadata.
 const RELEASE_MARGIN_BYTES: u64 = 64 << 10;
 
-/// The ballast file and its state.
+/// A preallocated file that is shrunk to free space for essential writes when the disk is full.
 pub(crate) struct Ballast {
     path: PathBuf,
     bytes: u64,
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ballast_shrinks_in_slices_and_refills() {
+    fn ballast_file_shrinks_stepwise_and_regrows() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ballast");
         let size = || path.metadata().unwrap().len();

@@ -10,7 +10,7 @@ pub(crate) struct Changes {
     pub(crate) rows: Vec<RowRanges>,
 }
 
-/// Location of a row in the buffers.
+/// Location of a row in the key and value buffers of its commit.
 #[derive(Clone, Debug)]
 pub(crate) struct RowRanges {
     /// The complete key, including the one-byte table prefix.
@@ -40,7 +40,7 @@ impl Changes {
     pub(crate) fn put(&mut self, table: u8, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         let start = self.values.len();
         write(&mut self.values);
-        assert!(self.values.len() >= start, "encoding a row removed earlier rows");
+        assert!(self.values.len() >= start, "the row encoder must only append to the shared value buffer");
         self.push(table, key, Some(start..self.values.len()));
     }
 

@@ -24,7 +24,7 @@ pub const VERSION: u8 = 1;
 /// Size of a record without its payload.
 pub const HEADER_BYTES: usize = 30;
 
-/// Maximum accepted payload size. The core's limit for entries is lower (12 MiB by default); this one only detects
+/// Maximum accepted payload size. The Raft core's limit for entries is lower (12 MiB by default); this one only detects
 /// corrupt length fields.
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 
@@ -46,7 +46,7 @@ pub enum CodecError {
     #[error("unknown entry type {0}")]
     Kind(u8),
     /// The length exceeds [`PAYLOAD_BYTES_MAX`].
-    #[error("the record length of {0} bytes exceeds the maximum")]
+    #[error("the log record length of {0} bytes exceeds the maximum")]
     Length(usize),
     /// The checksum does not match.
     #[error("checksum mismatch in entry {0}")]

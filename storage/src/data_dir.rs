@@ -1,8 +1,8 @@
 //! The data directory before it is opened: its owner and its initialization.
 //!
-//! A data directory is initialized in three durable steps: first the file `mark`, which identifies the node, then
-//! `wal/` and `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes or
-//! restarts the initialization. It only quarantines files that contain no data.
+//! A data directory is initialized in three durable steps: first the log checkpoint file, which identifies the node,
+//! then `wal/` and `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes
+//! or restarts the initialization. It only quarantines files that contain no data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub struct DataDir {
     pub(crate) lock: Arc<DataDirLock>,
     pub(crate) faults: Faults,
     /// Contents of the FORMAT file; `None` if it is missing, or if it is corrupt and can be recreated from the identity
-    /// in the file `mark`.
+    /// in the log checkpoint file.
     pub(crate) format: Option<Format>,
     pub(crate) slots: CheckpointSlots,
 }
@@ -270,7 +270,7 @@ impl DataDir {
     /// as suspect (possible data loss), and ensures that the next startup gets an unused boot number.
     ///
     /// # Errors
-    /// The file `mark` (node identity, vote and fsync position) is unreadable, or the disk failed.
+    /// The log checkpoint file (node identity, vote and fsync position) is unreadable, or the disk failed.
     pub fn mark_as_stale_copy(self, seen: Boot) -> Result<(), OpenError> {
         let CheckpointSlots::Read { mark, sequence, .. } = self.slots else {
             return Err(OpenError::MarkLost {
@@ -288,7 +288,7 @@ impl DataDir {
         Ok(())
     }
 
-    /// The node's identity from the file `mark`, or from the FORMAT file if that is unreadable.
+    /// The node's identity from the log checkpoint file, or from the FORMAT file if that is unreadable.
     pub fn identity(&self) -> Option<(NodeId, Incarnation, Option<ClusterId>)> {
         match (self.slots, self.format) {
             (CheckpointSlots::Read { mark, .. }, _) => {
@@ -382,7 +382,7 @@ pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, St
             let scan = journal::scan_items(&content, &mut |item| {
                 more |= name == "state" || !is_initial_log_item(&item);
             });
-            // A crash during initialization can leave one corrupt batch, but nothing after it.
+            // A crash during initialization can leave one corrupt WAL batch, but nothing after it.
             if more || scan.bad.is_some_and(|bad| bad.batches_after > 0) {
                 return Ok(Some(format!("{name}/ has entries")));
             }
@@ -392,7 +392,7 @@ pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, St
     Ok(snapshots.then(|| "snapshots/ has files".to_owned()))
 }
 
-/// Returns whether [`DataDir::finish_init`] writes this item into a new log.
+/// Returns whether [`DataDir::finish_init`] writes this key-value pair into a new log.
 fn is_initial_log_item(item: &journal::BatchItem<'_>) -> bool {
     match <[u8; 8]>::try_from(item.key).map(u64::from_be_bytes) {
         Ok(index) => {

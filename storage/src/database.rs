@@ -38,14 +38,14 @@ pub(crate) const ORPHAN_PREFIX: &str = "leftover-";
 pub(crate) struct DatabaseScan {
     /// Manifests and keyspaces that are missing or invalid.
     pub(crate) damage: Vec<CorruptionMessage>,
-    /// The tables in all manifests.
+    /// The SST files listed in all manifests.
     pub(crate) tables: Vec<TableFile>,
     /// Keyspaces with a missing or invalid manifest.
     pub(crate) without_manifest: Vec<PathBuf>,
     /// Files of other programs that fjall would delete or fail on.
     strays: Vec<PathBuf>,
-    /// Orphaned files: tables and newer manifests that `current` does not reference. A crash during a merge leaves them
-    /// behind.
+    /// Orphaned files: tables and newer manifests that `current` does not reference. A crash during a compaction leaves
+    /// them behind.
     leftovers: Vec<PathBuf>,
     /// Missing or invalid files that have fixed content and can be recreated.
     invalid_static_files: Vec<(PathBuf, &'static [u8])>,
@@ -108,8 +108,8 @@ impl DatabaseScan {
                 self.strays.push(path);
             }
         }
-        // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether any rows
-        // are missing.
+        // Only version 0.1 wrote rows to the fjall journal of the state database. The applied index in the tables shows
+        // whether any rows are missing.
         if !has_journal && database == DatabaseKind::State {
             self.invalid_static_files.push((dir.join("0.jnl"), b""));
         }
@@ -188,8 +188,8 @@ impl DatabaseScan {
         Ok(damage)
     }
 
-    /// Moves all files that fjall would delete or fail on out of the directory, and writes the missing constant files.
-    /// Orphaned files remain in the data directory until [`dispose_of_orphans`].
+    /// Moves all files that fjall would delete or fail on out of the directory, and writes any missing files that have
+    /// fixed content. Orphaned files remain in the data directory until [`dispose_of_orphans`].
     pub(crate) fn prepare_for_open(
         &self,
         paths: &Paths,
@@ -244,11 +244,11 @@ pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<()
     Ok(())
 }
 
-/// Opens or creates a database. An existing directory and its journals must have been scanned first.
+/// Opens or creates a database. An existing directory and its fjall journal files must have been scanned first.
 ///
 /// `journal_compression(None)`: recovery recompresses values to verify them, so a different version of lz4 would reject
 /// intact journals. There is at most one worker, because flushes are short and a machine may have only two cores.
-/// Without a worker, the caller must flush and merge.
+/// Without a worker, the caller must flush and compact.
 pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
     let open = AssertUnwindSafe(|| {
         fjall_internals::builder(dir, has_worker)

@@ -70,7 +70,7 @@ impl Paths {
         self.root.join("restoring")
     }
 
-    /// The file `mark`, which records the node's identity, vote and last fsynced log position.
+    /// The log checkpoint file, which records the node's identity, vote and last fsynced log position.
     pub fn mark_file(&self) -> PathBuf {
         self.root.join("mark")
     }
@@ -253,8 +253,8 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
     })
 }
 
-/// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known
-/// even if the primary record, the file `mark`, is unreadable.
+/// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
+/// primary record, the log checkpoint file, is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Format {
     /// Format version of the data directory.
@@ -263,7 +263,7 @@ pub struct Format {
     pub cluster_id: ClusterId,
     /// ID of the node.
     pub node_id: NodeId,
-    /// The incarnation of the node.
+    /// The incarnation (data directory ID) of the node.
     pub incarnation: Incarnation,
 }
 
@@ -304,7 +304,7 @@ impl Format {
         let incarnation = field("incarnation").and_then(|value| value.parse().ok());
         let (Some(cluster_id), Some(node_id), Some(incarnation)) = (cluster_id, node_id, incarnation) else {
             return Err(damaged(
-                "the cluster, node or incarnation line is missing or invalid",
+                "the `cluster`, `node` or `incarnation` line is missing or invalid",
             ));
         };
         let format = Format {

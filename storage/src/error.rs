@@ -224,7 +224,8 @@ pub enum OpenError {
         reason: String,
     },
     /// The operation is not possible in the current initialization stage of the data directory.
-    #[error("the data directory {folder} is in stage `{found}`, but this step requires stage `{needed}`")]
+    #[error("the data directory {folder} is in initialization stage `{found}`, but this operation requires stage \
+        `{needed}`")]
     WrongStage {
         /// The data directory.
         folder: PathBuf,
@@ -245,8 +246,8 @@ pub enum OpenError {
         /// Description of the data that was found.
         what: String,
     },
-    /// The FORMAT file exists, but the file `mark` with the last fsynced log position is unreadable, and no other voter
-    /// could confirm that the log is complete.
+    /// The FORMAT file exists, but the log checkpoint file with the last fsynced log position is unreadable, and no
+    /// other voter could confirm that the log is complete.
     #[error(
         "the log checkpoint file (`mark`) in {folder} is missing or corrupt, so the last log entries may have been \
          lost; nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to continue with \
@@ -256,7 +257,7 @@ pub enum OpenError {
         /// The data directory.
         folder: PathBuf,
     },
-    /// The two copies of the vote, in the log and in the file `mark`, differ for the same term.
+    /// The two copies of the vote, in the log and in the log checkpoint file, differ for the same term.
     #[error(
         "{folder} contains two different votes for term {term} (for nodes {log} and {mark}): this node can no longer \
          be trusted as a member; remove it from its cluster, move the data directory away, and start the node with \
@@ -269,7 +270,7 @@ pub enum OpenError {
         term: Term,
         /// The vote in the log.
         log: NodeId,
-        /// The vote in the file `mark`.
+        /// The vote in the log checkpoint file.
         mark: NodeId,
     },
     /// The only voter of a cluster has lost data, and no other node can restore it.
@@ -302,7 +303,7 @@ pub enum OpenError {
          not changed: replace the corrupt file with an intact copy, or restore a backup"
     )]
     NoSalvage {
-        /// Number of the table.
+        /// ID of the table.
         table: u8,
     },
     /// The quarantine directory `aside/` contains nothing to restore under this name.

@@ -14,17 +14,17 @@ pub enum FailPoint {
     WalCommit,
     /// The log batch is synced, but its completion is not reported yet.
     WalCommitted,
-    /// The file `mark` (vote and fsync position) is about to be written.
+    /// The log checkpoint file (vote and fsync position) is about to be written.
     MarkWrite,
-    /// The file `mark` (vote and fsync position) is written, but not synced.
+    /// The log checkpoint file (vote and fsync position) is written, but not synced.
     MarkSync,
-    /// The file `mark` (vote and fsync position) is synced.
+    /// The log checkpoint file (vote and fsync position) is synced.
     MarkSynced,
     /// Buffered state rows are about to be written to a table file.
     StateCommit,
     /// The rows of a sorted run are in table files that are not part of the state yet.
     StateWritten,
-    /// The rows and their applied position are in a synced table file.
+    /// The rows and their applied index are in a synced table file.
     StateStored,
     /// The state tables are about to be synced.
     StateSync,
@@ -42,7 +42,7 @@ pub enum FailPoint {
     InstallBegun,
     /// A snapshot installation has replaced some of the rows.
     InstallPart,
-    /// All rows are replaced, and the applied position is updated.
+    /// All rows are replaced, and the applied log position is updated.
     InstallDone,
     /// A small file (FORMAT, memberships) is about to be renamed to its final name.
     FileRename,
@@ -50,9 +50,9 @@ pub enum FailPoint {
     FileRenamed,
     /// A fjall journal is about to be truncated during crash recovery.
     JournalCut,
-    /// The newest journal is about to be rewritten during startup.
+    /// The newest fjall journal file is about to be rewritten during startup.
     JournalWrittenAgain,
-    /// Initialization of a data directory: the file `mark`, which identifies the node, exists.
+    /// Initialization of a data directory: the log checkpoint file, which identifies the node, exists.
     FormationMark,
     /// Initialization of a data directory: `wal/` exists.
     FormationWal,

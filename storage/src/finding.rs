@@ -7,17 +7,17 @@ use raft::{Boot, Index};
 /// A problem that was found while opening a data directory. Its message says how it was handled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoveryFinding {
-    /// A torn write at the end of a journal, the usual result of a crash.
+    /// A torn write at the end of a fjall journal file, the usual result of a crash.
     #[error(
         "{journal} ended with an incomplete write that was never acknowledged ({reason}); truncated it at byte \
          {offset} and saved a copy in {copy}"
     )]
     TornTail {
-        /// Path of the journal file.
+        /// Path of the fjall journal file.
         journal: PathBuf,
         /// Why the batch is invalid.
         reason: &'static str,
-        /// Offset at which the journal was truncated.
+        /// Offset at which the fjall journal file was truncated.
         offset: u64,
         /// Copy of the removed part. The file does not exist if the volume was full.
         copy: PathBuf,
@@ -25,19 +25,19 @@ pub enum RecoveryFinding {
     /// Synced data was lost.
     #[error("{journal} is corrupt ({reason}); truncated it at byte {offset} and saved a full copy in {copy}")]
     Damage {
-        /// Path of the journal file.
+        /// Path of the fjall journal file.
         journal: PathBuf,
         /// Description of the corruption.
         reason: &'static str,
-        /// Offset at which the journal was truncated.
+        /// Offset at which the fjall journal file was truncated.
         offset: u64,
-        /// Copy of the entire journal.
+        /// Copy of the entire fjall journal file.
         copy: PathBuf,
     },
     /// This node may have lost entries that it had acknowledged.
     #[error(
-        "this node is suspect (it may have lost data) since start count {since}: {reason}; it does not count toward \
-         a quorum until it has caught up with a leader"
+        "this node may have lost data (detected at start count {since}): {reason}; it does not count toward a quorum \
+         until it has caught up with a leader"
     )]
     Suspect {
         /// The boot number (restart counter) at which the possible data loss was detected.
@@ -45,7 +45,8 @@ pub enum RecoveryFinding {
         /// The evidence of data loss.
         reason: String,
     },
-    /// One of the two slots of the file `mark` (vote and fsync position) could not be read. The other one was used.
+    /// One of the two slots of the log checkpoint file (vote and fsync position) could not be read. The other one was
+    /// used.
     #[error(
         "one of the two records in the log checkpoint file (`mark`) was unreadable (torn write); rewriting it"
     )]
@@ -79,7 +80,7 @@ pub enum RecoveryFinding {
         moved: PathBuf,
     },
     /// The log was unusable and was quarantined.
-    #[error("the log is unusable ({reason}); moved it to {moved}")]
+    #[error("the Raft log is unusable ({reason}); moved it to {moved}")]
     LogMoved {
         /// Why the log was unusable.
         reason: String,
@@ -97,7 +98,7 @@ pub enum RecoveryFinding {
         to: String,
     },
     /// The log was reset to start after this index.
-    #[error("started a new log after entry {0}")]
+    #[error("started a new Raft log after entry {0}")]
     LogRestarted(Index),
     /// Entries at the end of the log were removed.
     #[error(

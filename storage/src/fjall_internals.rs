@@ -1,8 +1,8 @@
 //! Wrappers for all uses of `#[doc(hidden)]` APIs of fjall and lsm-tree.
 //!
 //! These items and their behaviour have no stability guarantee, so both crates are pinned to exact versions. Each
-//! assumption below has a test in `internals/tests.rs`, which fails if another version behaves differently. For fjall's
-//! file formats, see `journal.rs` and `database/manifest.rs`.
+//! assumption below has a test in `fjall_internals/tests.rs`, which fails if another version behaves differently. For
+//! fjall's file formats, see `journal.rs` and `database/manifest.rs`.
 //!
 //! | item | assumption |
 //! |---|---|
@@ -33,7 +33,7 @@ use fjall::{AbstractTree, Database, DatabaseBuilder, Keyspace, Snapshot};
 /// are more.
 pub(crate) const RUNS_LISTED_MAX: usize = 255;
 
-/// Maximum size of a merged table.
+/// Maximum size of an SST file written by a compaction.
 const TABLE_BYTES_MAX: u64 = 64 << 20;
 
 /// A builder for a database with one worker thread, or with none.
@@ -49,7 +49,7 @@ pub(crate) fn memtables_bytes(db: &Database) -> u64 {
 /// Statistics of the LSM tree levels of a keyspace.
 #[derive(Debug, Default)]
 pub(crate) struct Levels {
-    /// Number of sorted runs in level 0, which are not merged yet.
+    /// Number of sorted runs in level 0, which are not compacted yet.
     pub(crate) runs: usize,
     /// Total size of the sorted runs in level 0.
     pub(crate) run_bytes: u64,
@@ -114,7 +114,7 @@ impl Tree {
         }
     }
 
-    /// Number of the manifest that this process uses. It increases with every change to the tables.
+    /// Version of the LSM manifest that this process uses. It increases with every change to the tables.
     pub(crate) fn manifest_number(&self) -> u64 {
         self.keyspace.tree.current_version().id()
     }
@@ -123,12 +123,13 @@ impl Tree {
         self.keyspace.tree.next_table_id()
     }
 
-    /// Merges all tables into the last level.
+    /// Compacts all tables into the last level.
     pub(crate) fn merge_all(&self) -> fjall::Result<()> {
         self.replace_tables(|watermark| self.keyspace.tree.major_compact(TABLE_BYTES_MAX, watermark))
     }
 
-    /// Runs one step of fjall's leveled strategy, which merges runs once there are at least `runs_due`. May be a no-op.
+    /// Runs one step of fjall's leveled strategy, which compacts runs once there are at least `runs_due`. May be a
+    /// no-op.
     pub(crate) fn merge_leveled(&self, runs_due: u8) -> fjall::Result<()> {
         let strategy = Arc::new(Leveled::default().with_l0_threshold(runs_due));
         self.replace_tables(|watermark| self.keyspace.tree.compact(strategy, watermark))

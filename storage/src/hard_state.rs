@@ -23,8 +23,8 @@ use crate::log::log_base;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HardStateRecord {
     pub(crate) hard_state: HardState,
-    /// Boot number (restart counter) at the last write of this record. The number in the file `mark` takes precedence.
-    /// This copy ensures that boot numbers still increase if that file is lost.
+    /// Boot number (restart counter) at the last write of this record. The number in the log checkpoint file takes
+    /// precedence. This copy ensures that boot numbers still increase if that file is lost.
     pub(crate) boot: Boot,
 }
 

@@ -57,10 +57,10 @@ impl Write for IncrementalSyncFile {
     }
 }
 
-/// Interval at which new tables are polled.
+/// Interval at which the directory is polled for new SST files to sync.
 const TABLE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Tolerated gap in table numbers. Gaps occur because empty tables are deleted.
+/// Tolerated gap in SST file numbers. Gaps occur because empty files are deleted.
 const TABLE_NUMBER_GAP_MAX: u64 = 8;
 
 /// Runs `merge`, and concurrently syncs the tables that appear in `tables` in chunks. fjall syncs a table only when it
@@ -88,18 +88,18 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
     })
 }
 
-/// Highest table number in the directory.
+/// Highest SST file number in the directory.
 fn newest_table_number(tables: &Path) -> u64 {
     let names = fs::read_dir(tables).into_iter().flatten().flatten();
     let numbers = names.filter_map(|name| name.file_name().to_str()?.parse().ok());
     numbers.max().unwrap_or(0)
 }
 
-/// Tables that are being written.
+/// SST files that are still being written, and are synced incrementally.
 struct GrowingTables {
-    /// Number of the next table.
+    /// File number of the next SST file to look for.
     next: u64,
-    /// Open tables, and how many bytes of each are synced.
+    /// Open SST files, and how many bytes of each are synced.
     files: Vec<(File, u64)>,
 }
 
@@ -112,7 +112,7 @@ impl GrowingTables {
             }
         }
         let newest = self.files.len();
-        // Older tables are complete: a merge writes one table at a time, and so does the flush thread.
+        // Older tables are complete: a compaction writes one table at a time, and so does the flush thread.
         self.files.drain(..newest.saturating_sub(2));
         for (file, synced) in &mut self.files {
             let written = file.metadata().map_or(0, |metadata| metadata.len());

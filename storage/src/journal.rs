@@ -41,7 +41,7 @@ const TAG_END: u8 = 3;
 const TAG_CLEAR: u8 = 4;
 const TRAILER: &[u8; 4] = b"FJL\x03";
 
-/// Size of the marker that starts a journal batch.
+/// Size of the marker that starts a fjall journal batch.
 const START_MARKER_BYTES: usize = 13;
 
 /// Upper limit for sequence numbers. fjall reserves the highest bit, and with a million batches per second this lasts
@@ -52,17 +52,17 @@ const SEQUENCE_MAX: u64 = 1 << 62;
 /// but never this many.
 const SEQUENCE_GAP_MAX: u64 = 1 << 32;
 
-/// Maximum cost of the search for a later batch, as a multiple of the searched bytes. Only input crafted to look like
-/// nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
+/// Maximum cost of the search for an intact batch after a corrupt one, as a multiple of the searched bytes. Only input
+/// crafted to look like nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
 const SEARCH_WORK_MAX: usize = 16;
 
 /// Size of the chunks in which files are read.
 const READ_CHUNK_BYTES: usize = 1 << 20;
 
-/// Result of scanning a journal.
+/// Result of scanning a fjall journal file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JournalScan {
-    /// Number of consecutive intact batches at the start of the journal.
+    /// Number of consecutive intact batches at the start of the fjall journal file.
     pub batches: u64,
     /// Offset of the end of the intact batches, in bytes.
     pub valid_bytes: u64,
@@ -72,7 +72,7 @@ pub struct JournalScan {
     pub bad: Option<InvalidBatch>,
 }
 
-/// The first invalid batch of a journal.
+/// The first invalid batch of a fjall journal file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidBatch {
     /// Why the batch is invalid.
@@ -83,14 +83,14 @@ pub struct InvalidBatch {
     /// Whether the batch is intact but out of order: its sequence number, or that of an earlier batch, is corrupt. A
     /// torn write cannot cause this, because the end of the start marker is adjacent to the items.
     pub is_out_of_order: bool,
-    /// Offset after the last non-zero byte of the journal.
+    /// Offset after the last non-zero byte of the fjall journal file.
     pub ends_at: u64,
 }
 
 /// One operation of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchItem<'a> {
-    /// fjall's number for the keyspace.
+    /// fjall's ID of the keyspace.
     pub keyspace: u64,
     /// Key that the operation writes or removes.
     pub key: &'a [u8],
@@ -100,7 +100,7 @@ pub struct BatchItem<'a> {
     pub removed: bool,
 }
 
-/// Scans a journal. Memory use does not depend on the size of the input.
+/// Scans a fjall journal file. Memory use does not depend on the size of the input.
 pub fn scan(bytes: &[u8]) -> JournalScan {
     scan_items(bytes, &mut |_| {})
 }
@@ -147,8 +147,8 @@ fn continue_scan<'a>(
     }
 }
 
-/// Scans a journal file. Keeps only one batch in memory at a time, or the rest of the file after the first invalid
-/// batch.
+/// Scans a fjall journal file. Keeps only one batch in memory at a time, or the rest of the file after the first
+/// invalid batch.
 fn scan_file(path: &Path) -> Result<JournalScan, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
@@ -189,11 +189,11 @@ fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
     }
 }
 
-/// Length up to the last non-zero byte. Journals are created with their full size and filled with zeros.
+/// Length up to the last non-zero byte. fjall journal files are created with their full size and filled with zeros.
 fn content_length(bytes: &[u8]) -> usize {
     if bytes.first().is_some_and(|first| *first != 0) {
-        // Fast path: in the middle of a journal, a batch usually starts here, so there is no need to search for the
-        // end.
+        // Fast path: in the middle of a fjall journal file, a batch usually starts here, so there is no need to search
+        // for the end.
         if parse_start(bytes).is_some() {
             return bytes.len();
         }
@@ -218,9 +218,9 @@ fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
 
 /// Parses the batch at the start of `bytes`. Its sequence number must be higher than `after`.
 fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static str> {
-    let (count, sequence) = parse_start(bytes).ok_or("corrupt batch start marker")?;
+    let (count, sequence) = parse_start(bytes).ok_or("corrupt WAL batch start marker")?;
     if !is_next_sequence(sequence, after) {
-        return Err("batch sequence number out of order");
+        return Err("WAL batch sequence number out of order");
     }
     if count == 0 {
         return Err("empty batch");
@@ -235,7 +235,7 @@ fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static
         return Err("truncated batch");
     }
     if fields.u8() != TAG_END {
-        return Err("missing batch end marker");
+        return Err("missing WAL batch end marker");
     }
     let checksum = fields.u64();
     if fields.bytes(TRAILER.len()) != Some(TRAILER) {
@@ -271,7 +271,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<BatchItem<'a>>, 
     if fields.0.len() < 20 {
         return Err("truncated batch");
     }
-    // 0 is a value, 1 a tombstone, 2 a weak tombstone. A journal contains no other types.
+    // 0 is a value, 1 a tombstone, 2 a weak tombstone. A fjall journal file contains no other types.
     let value_type = fields.u8();
     let compression = fields.u8();
     let keyspace = fields.u64();
@@ -357,8 +357,8 @@ fn batch_parse_cost(bytes: &[u8]) -> usize {
     64 * items + total - fields.0.len()
 }
 
-/// Reads a journal file into memory, up to its last non-zero byte. Journals are created as sparse files of 64 MiB;
-/// holes are skipped if the file system reports them.
+/// Reads a fjall journal file into memory, up to its last non-zero byte. Journals are created as sparse files of 64
+/// MiB; holes are skipped if the file system reports them.
 pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
@@ -391,18 +391,18 @@ fn for_each_file_chunk(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Res
     Ok(())
 }
 
-/// The database to which a journal belongs. It determines whether an invalid batch is a torn write or
+/// The database to which a fjall journal file belongs. It determines whether an invalid batch is a torn write or
 /// corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DatabaseKind {
     /// The Raft log: every batch is synced before the next one is written.
     Wal,
-    /// The state tables: a journal is only synced when it is sealed.
+    /// The state tables: a fjall journal file is only synced when it is sealed.
     State,
 }
 
 impl DatabaseKind {
-    /// Returns whether the newest journal may be truncated before this batch, regardless of what follows it.
+    /// Returns whether the newest fjall journal file may be truncated before this batch, regardless of what follows it.
     ///
     /// NOTE: This is not allowed if the batch is out of order. A sequence number that corruption has increased would
     /// take precedence over newer rows in table files. An old applied position could then shadow newer rows, and the
@@ -415,29 +415,29 @@ impl DatabaseKind {
 /// Repairs that the journals of a database need before fjall may open it.
 #[derive(Clone, Debug, Default)]
 pub struct JournalRepairs {
-    /// Journals with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the log
-    /// (`state/`).
+    /// fjall journal files with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the
+    /// log (`state/`).
     pub torn: Vec<JournalTruncation>,
-    /// Journals that have lost synced data.
+    /// fjall journal files that have lost synced data.
     pub damaged: Vec<JournalTruncation>,
     /// Descriptions of additional corruption.
     pub other_corruption: Vec<String>,
-    /// Number of intact batches in all journals.
+    /// Number of intact batches in all fjall journal files.
     pub batches: u64,
 }
 
-/// A journal that must be truncated.
+/// A fjall journal file that must be truncated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JournalTruncation {
-    /// Path of the journal file.
+    /// Path of the fjall journal file.
     pub path: PathBuf,
     /// Offset after the last intact batch.
     pub offset: u64,
-    /// Offset after the last non-zero byte of the journal.
+    /// Offset after the last non-zero byte of the fjall journal file.
     pub ends_at: u64,
     /// Why the batch at the offset is invalid.
     pub reason: &'static str,
-    /// See [`InvalidBatch::batches_after`].
+    /// Number of intact batches at or after the truncation offset.
     pub batches_after: u64,
 }
 
@@ -457,7 +457,7 @@ impl JournalRepairs {
                 .to_string_lossy()
                 .into_owned();
             format!(
-                "journal {name} at byte {}: {} (intact batches after this point: {})",
+                "WAL file {name} at byte {}: {} (intact batches after this point: {})",
                 cut.offset, cut.reason, cut.batches_after
             )
         });
@@ -470,7 +470,7 @@ impl JournalRepairs {
     }
 }
 
-/// Scans the journals in a database directory without modifying them.
+/// Scans the fjall journal files in a database directory without modifying them.
 ///
 /// # Errors
 /// A directory or file cannot be read.
@@ -487,7 +487,7 @@ pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepair
         if let Some((number_before, sequence_before)) = before {
             if number != number_before + 1 {
                 result.other_corruption.push(format!(
-                    "journals between {number_before} and {number} are missing"
+                    "WAL files between {number_before} and {number} are missing"
                 ));
             }
             if let (Some(last), Some((first, _))) = (sequence_before, scan.sequences)
@@ -496,7 +496,7 @@ pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepair
                 let ends_at = scan.bad.as_ref().map_or(scan.valid_bytes, |bad| bad.ends_at);
                 // These batches are intact, so they were written completely and are not torn.
                 let batches_after = scan.batches;
-                let reason = "sequence numbers do not continue from the previous journal";
+                let reason = "sequence numbers do not continue from the previous WAL file";
                 scan = JournalScan {
                     bad: Some(InvalidBatch {
                         reason,
@@ -531,12 +531,12 @@ pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepair
     Ok(result)
 }
 
-/// The number in the name of a journal; `None` for any other file.
+/// The number in the name of a fjall journal file; `None` for any other file.
 pub(crate) fn journal_number(path: &Path) -> Option<u64> {
     dir::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
 }
 
-/// Lists the journal files in ascending order of their numbers.
+/// Lists the fjall journal files in ascending order of their numbers.
 pub(crate) fn list_journals(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
     let numbered = |path: PathBuf| Some((journal_number(&path)?, path));
     let mut journals: Vec<_> = dir::list(dir)?.into_iter().filter_map(numbered).collect();
@@ -567,8 +567,8 @@ pub(crate) fn rewrite_newest_journal(dir: &Path, faults: &Faults) -> Result<(), 
     file.sync_all().map_err(error)
 }
 
-/// Copies the part after `cut.offset` (the entire journal if it is corrupt) into `aside/`, truncates the journal, and
-/// syncs the file and the directory. Returns the path of the copy.
+/// Copies the part after `cut.offset` (the entire fjall journal file if it is corrupt) into `aside/`, truncates the
+/// journal, and syncs the file and the directory. Returns the path of the copy.
 pub(crate) fn quarantine_and_truncate(
     paths: &Paths,
     cut: &JournalTruncation,
@@ -599,7 +599,7 @@ pub(crate) fn quarantine_and_truncate(
     Ok(copy)
 }
 
-/// Truncates a journal, and syncs the file and the directory.
+/// Truncates a fjall journal file, and syncs the file and the directory.
 pub(crate) fn truncate(cut: &JournalTruncation, faults: &Faults) -> Result<(), StorageError> {
     let error = |source| StorageError::file("cannot truncate", &cut.path, source);
     faults.check_failpoint(FailPoint::JournalCut).map_err(error)?;

@@ -21,7 +21,7 @@
 //! All functions block; this crate uses no async runtime. States of a data directory:
 //!
 //! ```text
-//! DataDir::open ── stage ──► Empty ── begin_init ──► Begun ── finish_init ──► Formed ── start ──► Opened
+//! DataDir::open ── stage ──► Empty ── begin_init ──► Started ── finish_init ──► Formed ── start ──► Opened
 //! ```
 //!
 //! [`OpenedStorage`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
@@ -29,8 +29,8 @@
 //! [`raft::RecoveredState`] for the core.
 //!
 //! # Guarantees
-//! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the file `mark`,
-//!   too.
+//! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the log checkpoint
+//!   file, too.
 //! * After a crash or power cut, opening the directory recovers everything that was reported as complete, or reports
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
 //!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
@@ -148,7 +148,7 @@ pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>,
 pub struct StateLayout {
     /// The tables whose corrupt rows may be discarded if an operator accepts the loss, with names for the report.
     pub discardable: &'static [(Table, &'static str)],
-    /// Reads the membership at the applied position, for a node that has lost its other copies.
+    /// Reads the membership at the applied log position, for a node that has lost its other copies.
     pub membership: Option<ReadMembership>,
 }
 

@@ -52,7 +52,7 @@ const BLOCK_BYTES: u32 = 64 << 10;
 /// Size of the block cache. Only slow peers need entries from the tables, and these are read once in ascending order.
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// Keys of the `hard` keyspace.
+/// Keys of the keyspace `hard`, which stores the Raft hard state and the compaction point.
 const HARD_STATE_KEY: &[u8] = b"hard";
 const LOG_BASE_KEY: &[u8] = b"base";
 
@@ -85,7 +85,7 @@ pub(crate) struct WalChange {
 }
 
 impl Wal {
-    /// Opens or creates the database. An existing directory and its journals must have been scanned first.
+    /// Opens or creates the database. An existing directory and its fjall journal files must have been scanned first.
     pub(crate) fn open(dir: &Path, lock: &Arc<DataDirLock>, has_worker: bool) -> Result<Wal, StorageError> {
         let open = Keyspaces::open(dir, has_worker).map_err(|source| StorageError::wal(dir, source))?;
         Ok(Wal {
@@ -160,12 +160,12 @@ impl Wal {
         })
     }
 
-    /// Flushes the memtables of an idle log to free memory and journals, if they are large enough to justify a table
-    /// file. Does not wait for the flushes.
+    /// Flushes the memtables of an idle log to free memory and fjall journal files, if they are large enough to justify
+    /// a table file. Does not wait for the flushes.
     pub(crate) fn flush_when_idle(&self) -> Result<(), StorageError> {
         self.with_keyspaces(|open| {
             let has_journals = open.db.journal_count() > 1;
-            // The order matters: a journal can be deleted only after both keyspaces are flushed.
+            // The order matters: a fjall journal file can be deleted only after both keyspaces are flushed.
             for tree in [&open.hard, &open.log] {
                 let bytes = tree.memtable_bytes();
                 if open.has_worker && (bytes >= IDLE_FLUSH_BYTES_MIN || (bytes > 0 && has_journals)) {
@@ -176,7 +176,7 @@ impl Wal {
         })
     }
 
-    /// Size of the memtables, which are written to tables before their journal is deleted.
+    /// Size of the memtables, which are written to tables before their fjall journal file is deleted.
     pub(crate) fn pending_bytes(&self) -> u64 {
         let bytes = self.with_keyspaces(|open| Ok(fjall_internals::memtables_bytes(&open.db)));
         bytes.unwrap_or(0)
@@ -284,8 +284,8 @@ impl Keyspaces {
         let size = self.log.memtable_bytes();
         if size > 0 && size + bytes > MEMTABLE_BYTES {
             self.log.flush()?;
-            // The hard state keyspace gets only a few bytes with every batch. Its memtable would take days to
-            // fill, and no journal could be deleted until then.
+            // The hard state keyspace gets only a few bytes with every batch. Its memtable would take days to fill, and
+            // no fjall journal file could be deleted until then.
             if self.db.journal_count() > 1 {
                 self.hard.flush()?;
             }
@@ -310,7 +310,7 @@ fn key_index(key: &[u8]) -> u64 {
 
 /// Reads entries for slow peers. Can be used on any thread.
 ///
-/// The entries may be replaced in the log at the same moment. So the core compares their terms with the log again.
+/// The entries may be replaced in the log at the same moment. So the Raft core compares their terms with the log again.
 #[derive(Clone)]
 pub struct LogReader {
     wal: Wal,

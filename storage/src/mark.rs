@@ -1,15 +1,16 @@
 //! The log checkpoint file (`mark`): identity, vote and synced log position of this node, stored outside of
 //! fjall.
 //!
-//! fjall can lose the entire tail of its journal without an error. So the mark separately records this node's identity,
-//! its vote, and up to which entry the log was synced. If the log ends before the mark, entries were lost.
+//! fjall can lose the entire tail of its journal without an error. So the checkpoint separately records this node's
+//! identity, its vote, and up to which entry the log was synced. If the log ends before the checkpoint, entries were
+//! lost.
 //!
 //! The file has two slots, which are overwritten alternately, each with a sequence number and a crc32. So a crash
-//! during a write corrupts at most the slot being written. Only the log writer writes the mark, between two batches, so
-//! a single crash can corrupt either the log or the mark, but not both.
+//! during a write corrupts at most the slot being written. Only the log writer writes the checkpoint, between two
+//! batches, so a single crash can corrupt either the log or the checkpoint, but not both.
 //!
-//! Invariant: **mark ≤ durable log**. The mark is raised after the log was synced. Before entries are removed from the
-//! log, it is lowered and synced.
+//! Invariant: **checkpoint ≤ durable log**. The checkpoint is advanced after the log was synced. Before entries are
+//! removed from the log, it is lowered and synced.
 
 use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
@@ -23,7 +24,8 @@ use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::platform::FileExt as _;
 
-/// Number of bytes used in a slot. The rest of its page stays zero and is never read.
+/// Number of bytes used in each of the two slots of the checkpoint file. The rest of its page stays zero and is never
+/// read.
 pub const SLOT_BYTES: usize = 160;
 
 /// Byte offset between the two slots of the checkpoint file. Each has its own page, so that no device can
@@ -34,14 +36,14 @@ const MAGIC: &[u8; 8] = b"rnacosMK";
 const VERSION: u32 = 1;
 const CRC_OFFSET: usize = SLOT_BYTES - 4;
 
-/// The identity, vote and last fsynced log position of this node, as stored in the file `mark`.
+/// The identity, vote and last fsynced log position of this node, as stored in the log checkpoint file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogCheckpoint {
     /// ID of the cluster; `None` if a joining node does not know it yet.
     pub cluster_id: Option<ClusterId>,
     /// ID of this node.
     pub node_id: NodeId,
-    /// The incarnation of the node.
+    /// The incarnation (data directory ID) of the node.
     pub incarnation: Incarnation,
     /// The latest boot number (restart counter); 0 while the directory is being initialized.
     pub boot: Boot,
@@ -69,16 +71,16 @@ pub struct LogCheckpoint {
 /// Reason why a slot of the log checkpoint file cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SlotError {
-    /// The slot is truncated.
+    /// The checkpoint record is truncated.
     #[error("the log checkpoint record is truncated")]
     Short,
-    /// The slot was never written, or was overwritten with something else.
+    /// The checkpoint record was never written, or was overwritten with something else.
     #[error("invalid slot header")]
     Magic,
     /// The crc32 does not match.
     #[error("slot checksum mismatch")]
     Checksum,
-    /// The slot is intact but has an unsupported format version.
+    /// The checkpoint record is intact but has an unsupported format version.
     #[error("unsupported slot version {0}")]
     Version(u32),
 }
@@ -167,13 +169,13 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, LogCheckpoint), SlotError> {
 pub enum CheckpointSlots {
     /// The file does not exist.
     Missing,
-    /// Neither slot is readable.
+    /// Neither of the two checkpoint records is readable.
     Lost,
-    /// At least one slot is readable.
+    /// At least one of the two checkpoint records is readable.
     Read {
-        /// The contents of the newer readable slot.
+        /// The newest readable checkpoint.
         mark: LogCheckpoint,
-        /// Sequence number of the slot.
+        /// Sequence number of the newest readable checkpoint record.
         sequence: u64,
         /// Whether the other slot is unreadable, because a write was interrupted or the data is corrupt.
         one_bad: bool,
@@ -217,7 +219,7 @@ impl CheckpointSlots {
 pub(crate) struct CheckpointFile {
     file: File,
     path: PathBuf,
-    /// Sequence number of the newest slot.
+    /// Sequence number of the newest checkpoint record.
     sequence: u64,
     mark: LogCheckpoint,
     /// Number of synced writes since the file was opened.
@@ -286,7 +288,8 @@ impl CheckpointFile {
         self.writes
     }
 
-    /// Overwrites the older slot and syncs it. After an error the file must not be used any more.
+    /// Overwrites the older of the two checkpoint records and syncs it. After an error the file must not be used any
+    /// more.
     pub(crate) fn write(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
         let sequence = self.sequence + 1;
         let slot = encode_slot(sequence, &mark);

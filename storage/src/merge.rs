@@ -1,12 +1,12 @@
-//! LSM compaction: merges the sorted runs of the state tables, after checking the free disk space.
+//! LSM compaction of the sorted runs of the state tables, after checking the free disk space.
 //!
-//! A merge writes new tables before the old ones are deleted, so it needs space before it frees any. A fjall worker
-//! would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and this
-//! thread performs all merges. If a merge fails, the old tables stay valid.
+//! A compaction writes new tables before the old ones are deleted, so it needs space before it frees any. A fjall
+//! worker would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and
+//! this thread performs all compactions. If a compaction fails, the old tables stay valid.
 //!
-//! With enough space, `merge/plan.rs` selects the merge. When space is low, everything is merged as soon as there is a
-//! new run. Without space for that, the merge is *blocked*, and deletions stay in memory until they shrink the merge
-//! enough to fit. Corrupt tables are not merged.
+//! With enough space, `merge/plan.rs` selects the compaction. When space is low, everything is compacted as soon as
+//! there is a new run. Without space for that, the compaction is *blocked*, and deletions stay in memory until they
+//! shrink the compaction enough to fit. Corrupt tables are not compacted.
 
 mod plan;
 
@@ -23,26 +23,26 @@ use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
 use plan::{LEVELED_TRIGGER_RUNS, MERGE_HEADROOM_BYTES, MergePlan, SCAN_BYTES_MAX};
 
-/// Interval at which the merge thread checks for work without being woken.
+/// Interval at which the compaction thread checks for work without being woken.
 const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// When space is low, the thread pauses for a multiple of a merge's duration if the merge failed or was smaller than
-/// this. Otherwise, with a large state, a slow sequence of deletions would keep the disk permanently busy.
+/// When space is low, a compaction that failed or was smaller than this is followed by a pause proportional to its
+/// duration. Otherwise, with a large state, a trickle of deletions would keep the disk permanently busy.
 const SMALL_MERGE_BYTES: u64 = 1 << 20;
 const MERGE_PAUSE_FACTOR: u32 = 2;
 
 /// Size of a row in a table besides key and value: lengths, sequence number, and its share of index and filter.
 const ROW_OVERHEAD_BYTES: usize = 32;
 
-/// A merge that is blocked because there is not enough disk space.
+/// A compaction that is blocked because there is not enough disk space.
 #[derive(Clone, Copy)]
 pub(crate) struct BlockedMerge {
     pub(crate) shortage: InsufficientSpace,
-    /// Whether flushing the buffered deletions would shrink the merge enough to fit on the disk.
+    /// Whether flushing the buffered deletions would shrink the compaction enough to fit on the disk.
     pub(crate) removals_help: bool,
 }
 
-/// Size of the live rows, which no merge can remove. Measured while space is low.
+/// Size of the live rows, which no compaction can remove. Measured while space is low.
 #[derive(Clone, Copy)]
 pub(crate) struct LiveRowsSize {
     pub(crate) bytes: u64,
@@ -50,10 +50,10 @@ pub(crate) struct LiveRowsSize {
     pub(crate) index: Index,
 }
 
-/// Upper estimates of the size that a full merge writes.
+/// Upper estimates of the size that a full compaction writes.
 #[derive(Clone, Copy)]
 struct FullMergeEstimate {
-    /// Number of the manifest that the estimate is based on.
+    /// Version of the LSM manifest that the estimate is based on.
     manifest: u64,
     stored_bytes: u64,
     /// Size of the live rows once the write buffer is flushed.
@@ -61,7 +61,7 @@ struct FullMergeEstimate {
 }
 
 impl Store {
-    /// Main loop of the merge thread.
+    /// Main loop of the compaction thread.
     pub(crate) fn run_merge_loop(&self) -> Result<(), StorageError> {
         let (mut counted, mut is_open) = (None, true);
         while is_open {
@@ -118,7 +118,8 @@ impl Store {
             true => Some(MergePlan::All),
             false => levels.plan_merge(garbage, is_tight, SystemTime::now()),
         };
-        // Disk space is only reserved for the regular merge, so a full merge of a large state may not fit.
+        // Disk space is only reserved for the default compaction strategy, so a full compaction of a large state may
+        // not fit.
         let fitting = due.filter(|plan| {
             self.disk_budget
                 .check_space_for_merge(levels.merge_output_bytes_max(*plan))
@@ -132,15 +133,15 @@ impl Store {
         Ok(None)
     }
 
-    /// Large rows are not merged under load, because more of them may follow. A node merges them at shutdown, so that
-    /// its next startup needs little memory.
+    /// Large rows are not compacted under load, because more of them may follow. A node compacts them at shutdown, so
+    /// that its next startup needs little memory.
     fn must_merge_large_rows(&self) -> bool {
         let largest_bytes = self.largest_rows_bytes.load(Relaxed);
         let is_due = self.tree.levels().has_large_rows(largest_bytes);
         is_due && !self.disk_budget.is_low_on_space() && (self.is_idle() || self.is_closing())
     }
 
-    /// Runs fjall's leveled strategy until it has nothing left to merge.
+    /// Runs fjall's leveled strategy until it has nothing left to compact.
     fn merge_levels(&self) -> Result<(), StorageError> {
         loop {
             let before = self.tree.manifest_number();
@@ -155,7 +156,7 @@ impl Store {
         }
     }
 
-    /// Runs a full merge if there is enough space, and records the size of the live rows.
+    /// Runs a full compaction if there is enough space, and records the size of the live rows.
     fn merge_to_free_space(
         &self,
         counted: &mut Option<FullMergeEstimate>,
@@ -163,7 +164,7 @@ impl Store {
         let (index, levels) = (self.flushed_index(), self.tree.levels());
         let mut cost_bytes = levels.total_bytes();
         if cost_bytes > 0 && self.disk_budget.check_space_for_merge(cost_bytes).is_err() {
-            // Most of the data may be removed rows, in which case far less is written.
+            // Most of the data may be removed rows, in which case the compaction writes far less.
             let FullMergeEstimate {
                 stored_bytes, live, ..
             } = *counted.insert(self.estimate_full_merge(*counted)?);
@@ -211,8 +212,8 @@ impl Store {
         Ok(())
     }
 
-    /// Estimates the output size of a full merge by scanning all rows. Reuses the last estimate if nothing
-    /// has changed.
+    /// Estimates the output size of a full compaction by scanning all rows. Reuses the last estimate if nothing has
+    /// changed.
     fn estimate_full_merge(
         &self,
         last: Option<FullMergeEstimate>,
@@ -240,7 +241,7 @@ impl Store {
         })
     }
 
-    /// Reports the maximum output size of the next merge to the disk space check.
+    /// Reports the maximum output size of the next compaction to the disk space check.
     pub(crate) fn report_next_merge_cost(&self) {
         let levels = self.tree.levels();
         self.disk_budget

@@ -70,16 +70,16 @@ pub struct WriterMetrics {
     pub bytes: AtomicU64,
     /// Number of entries per synced batch.
     pub batch_entries: Histogram<10>,
-    /// Number of synced writes of the file `mark` (vote and fsync position).
+    /// Number of synced writes of the log checkpoint file (vote and fsync position).
     pub mark_writes: AtomicU64,
     /// Free bytes on the volume at the last check.
     pub free_bytes: AtomicU64,
-    /// While space is low: size of the rows that must be deleted, because merges alone cannot free enough space.
+    /// While space is low: size of the rows that must be deleted, because compactions alone cannot free enough space.
     pub excess_bytes: AtomicU64,
     /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Load this field before
     /// `excess_bytes`.
     pub excess_index: AtomicU64,
-    /// 1 after a failed write or sync.
+    /// Set to 1 after a log write or sync has failed.
     pub failed: AtomicU64,
     /// Last synced index.
     pub durable_index: AtomicU64,

@@ -1,20 +1,21 @@
 //! Opens an initialized data directory: runs all checks before the node sends its first message, and performs crash
 //! recovery.
 //!
-//! The order matters. Nothing is truncated, moved or overwritten before the possible data loss is recorded in the mark
-//! (the file with the node's identity, vote and fsync position) and synced. Otherwise the directory would look healthy
-//! after a second crash, although data was lost.
+//! The order matters. Nothing is truncated, moved or overwritten before the possible data loss is recorded in the log
+//! checkpoint file (`mark`, with the node's identity, vote and fsync position) and synced. Otherwise the directory
+//! would look healthy after a second crash, although data was lost.
 //!
-//! 1. scan both databases and check the permissions, read-only; check identity, version and mark;
-//! 2. scan the journals of `wal/`, read-only; corruption makes the node suspect (possible data loss): *sync the mark
-//!    file*; then truncate, and rewrite the rest of the newest journal, for the same reason as in step 6;
+//! 1. scan both databases and check the permissions, read-only; check identity, version and checkpoint;
+//! 2. scan the journals of `wal/`, read-only; corruption makes the node suspect (possible data loss): *sync the
+//!    checkpoint file*; then truncate, and rewrite the rest of the newest journal, for the same reason as in step 6;
 //! 3. open the log and the state; verify the checksum chain from the compaction point, and compare its end with the
 //!    recorded fsync position;
 //! 4. replace a corrupt state; finish an interrupted snapshot installation; the applied position must be in the log;
-//! 5. *sync the mark file* if step 3 or 4 found possible data loss; a single node stops instead;
+//! 5. *sync the checkpoint file* if step 3 or 4 found possible data loss; a single node stops instead;
 //! 6. rewrite the entries above the recorded fsync position, the term and the vote as one synced batch. After a failed
 //!    sync, the page cache may still show data that is not on disk;
-//! 7. *sync the mark file*, both slots: the new boot number (restart counter), term and vote, and the end of the log.
+//! 7. *sync the checkpoint file*, both slots: the new boot number (restart counter), term and vote, and the end of the
+//!    log.
 //!
 //! An OS error aborts startup at any step, and the next startup begins again with step 1.
 
@@ -53,7 +54,7 @@ const STARTUP_WRITE_BYTES: u64 = 64 << 10;
 pub(crate) enum OpenMode {
     /// Server startup. Fails if the node may have lost data and is the only voter.
     Normal,
-    /// Recovery by an operator who has accepted the data loss. The suspect state is cleared.
+    /// Recovery by an operator who has accepted the data loss. Clears the data loss flag.
     AcceptLoss,
 }
 
@@ -196,7 +197,8 @@ impl OpenContext {
         let reason = self.reason.clone();
         let reason = reason.unwrap_or_else(|| {
             format!(
-                "data loss was detected at start count {since} of this node and has not been accepted yet"
+                "data loss was detected at start count {since} of this node, and no operator has accepted the loss \
+                 yet"
             )
         });
         Err(OpenError::SingleNodeSuspect {
@@ -271,7 +273,7 @@ impl OpenContext {
         }
         change.removed = removed;
         let above = std::mem::take(&mut log.chain.above);
-        // Without free space, omit the entries and rely on the earlier in-place rewrite of the journal.
+        // Without free space, do not rewrite the last log entries; the WAL file was already rewritten in place.
         let has_room = self
             .disk_budget
             .check_space_for_flush(above.iter().map(|it| it.size_bytes() as u64).sum())
@@ -283,8 +285,8 @@ impl OpenContext {
         Ok((log, hard_state))
     }
 
-    /// Combines the two copies of term and vote, in the log and in the file `mark`: the higher term wins, and within
-    /// the same term an existing vote wins.
+    /// Combines the two copies of term and vote, in the log and in the log checkpoint file: the higher term wins, and
+    /// within the same term an existing vote wins.
     fn merge_votes(&self, log: &RecoveredLog) -> Result<HardState, OpenError> {
         let (found, mark) = (log.hard.hard_state, self.mark);
         let (term, vote) = match found.term.cmp(&mark.term) {
@@ -472,9 +474,9 @@ impl OpenContext {
     }
 }
 
-/// Loads and opens the file `mark`, which records the last fsynced log position. If it is unreadable, the node cannot
-/// know whether its log has lost its tail. The file is then recreated with the identity from the FORMAT file, and the
-/// node becomes suspect (possible data loss). For the only voter, this requires the operator's confirmation.
+/// Loads and opens the log checkpoint file, which records the last fsynced log position. If it is unreadable, the node
+/// cannot know whether its log has lost its tail. The file is then recreated with the identity from the FORMAT file,
+/// and the node becomes suspect (possible data loss). For the only voter, this requires the operator's confirmation.
 fn load_checkpoint_file(
     dir: &DataDir,
     mode: OpenMode,

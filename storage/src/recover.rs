@@ -64,14 +64,14 @@ pub struct RecoveryReport {
     pub boot: Boot,
 }
 
-/// Accepts the loss of the missing data: truncates corrupt journals and clears the suspect state. Intended for the only
-/// node of a cluster, or for a member of a cluster in which too many nodes may have lost data.
+/// Accepts the loss of the missing data: truncates corrupt journals and clears the data loss flag. Intended for the
+/// only node of a cluster, or for a member of a cluster in which too many nodes may have lost data.
 ///
 /// If the only voter has a corrupt state table, the readable rows become a new state. Only rows of
 /// [`StateLayout::discardable`] tables may be discarded.
 ///
 /// # Errors
-/// The directory is in use or belongs to a newer version, or rows of a non-dispensable table are unreadable.
+/// The directory is in use or belongs to a newer version, or rows of any other table are unreadable.
 pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<RecoveryReport, OpenError> {
     let dir = dir.as_ref();
     if let Some(report) = quarantine_unknown_data(dir)? {
@@ -158,7 +158,7 @@ pub fn force_single_node(
         .find_map(|(_, configuration)| configuration.members.get(&node.id))
         .map(|member| member.address.clone());
     let Some(address) = address else {
-        let what = "a log without any cluster member".to_owned();
+        let what = "a Raft log without a cluster membership".to_owned();
         return Err(OpenError::UnknownData {
             folder: paths.root,
             what,
@@ -191,10 +191,10 @@ pub fn force_single_node(
     Ok(report)
 }
 
-/// Writes the new cluster ID to the file `mark` first. After a crash at that point, the node no longer belongs to its
-/// old cluster, and the command must be repeated. If the membership were written first, the node could start as the
-/// only voter of the old cluster, whose other members may still be running. Then writes the log, the complete file
-/// `mark`, and finally the FORMAT file.
+/// Writes the new cluster ID to the log checkpoint file first. After a crash at that point, the node no longer belongs
+/// to its old cluster, and the command must be repeated. If the membership were written first, the node could start as
+/// the only voter of the old cluster, whose other members may still be running. Then writes the log, the complete log
+/// checkpoint file, and finally the FORMAT file.
 fn write_single_node_cluster(
     paths: &Paths,
     opened: OpenedStorage,
@@ -288,7 +288,7 @@ impl fmt::Display for RecoveryReport {
         }
         write!(
             f,
-            "the log now ends at entry {} of term {}; the state is at entry {}",
+            "the log now ends at entry {} of term {}; the last applied entry is {}",
             self.last.index, self.last.term, self.applied
         )?;
         if self
@@ -296,7 +296,7 @@ impl fmt::Display for RecoveryReport {
             .iter()
             .any(|finding| matches!(finding, RecoveryFinding::Suspect { .. }))
         {
-            write!(f, "\nchanges that were acknowledged after that entry may be lost")?;
+            write!(f, "\nchanges that were acknowledged after the last remaining log entry may be lost")?;
         }
         Ok(())
     }

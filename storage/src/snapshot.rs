@@ -59,7 +59,7 @@ struct SnapshotsInner {
 #[derive(Default)]
 struct SnapshotsState {
     latest: Option<SnapshotFile>,
-    /// The snapshot that was verified for a transfer.
+    /// The snapshot whose checksum was already verified for sending to a peer.
     verified: Option<SnapshotMeta>,
 }
 
@@ -93,7 +93,8 @@ impl Snapshots {
         files.sort_by_key(|file| (file.meta.last.index, file.meta.last.term));
         let latest = files.pop();
         for older in files {
-            // Left behind by a crash after a new snapshot was renamed and before the old one was deleted.
+            // The older file was left behind by a crash after a new snapshot was renamed and before the old one was
+            // deleted.
             fs::remove_file(&older.path).map_err(error)?;
         }
         let state = SnapshotsState {

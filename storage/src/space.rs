@@ -1,10 +1,10 @@
 //! Monitors the free disk space, so that writes stop before it runs out.
 //!
-//! The space needed by the next merge of the state tables counts as used: deleted rows only free space through a merge,
-//! so there must always be enough for one. If the remaining free space is below the reserve, the core rejects
-//! proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve, nothing is
-//! accepted. For hysteresis, a level only ends when the free space reaches 1.25 times its threshold. Another program
-//! can still fill the volume between a check and a write. The write is then retried later.
+//! The space needed by the next compaction of the state tables counts as used: deleted rows only free space through a
+//! compaction, so there must always be enough for one. If the remaining free space is below the free-space reserve, the
+//! core rejects proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve,
+//! nothing is accepted. For hysteresis, a level only ends when the free space reaches 1.25 times its threshold. Another
+//! program can still fill the volume between a check and a write. The write is then retried later.
 
 use std::io;
 use std::path::Path;
@@ -17,7 +17,7 @@ use raft::DiskSpaceLevel;
 /// Default amount of disk space that is kept free.
 pub const RESERVE_BYTES: u64 = 512 << 20;
 
-/// For volumes smaller than this, the default reserve is a tenth of their size.
+/// For volumes smaller than this, the default free-space reserve is a tenth of their size.
 const SMALL_VOLUME_BYTES: u64 = 5 << 30;
 
 /// For this long after a write has filled the volume, other failed writes are assumed to have the same cause.
@@ -48,13 +48,14 @@ pub(crate) fn is_disk_full_error(error: &io::Error) -> bool {
     )
 }
 
-/// The disk space budget of all large writers: merges of the state tables, runs and snapshots. They check it before
-/// they start. There is one for each open data directory.
+/// The disk space budget of all large writers: compactions of the state tables, flushes and snapshots. They check it
+/// before they start. There is one for each open data directory.
 pub(crate) struct DiskBudget {
     probe: SpaceProbe,
     reserve_bytes: Option<u64>,
     merges: Mutex<MergeReservations>,
-    /// Whether free space is below the reserve. Merges then run to free space, and not only to keep reads fast.
+    /// Whether free space is below the free-space reserve. Compactions then run to free space, and not only to keep
+    /// reads fast.
     is_low: AtomicBool,
     /// Free bytes at the last check; 0 before the first one.
     free_bytes: AtomicU64,
@@ -62,26 +63,26 @@ pub(crate) struct DiskBudget {
     full_at: Mutex<Option<Instant>>,
 }
 
-/// Disk space reserved for merges, which write new tables before they delete the old ones.
+/// Disk space reserved for compactions, which write new tables before they delete the old ones.
 #[derive(Default)]
 struct MergeReservations {
-    /// Maximum size written by the next merge; during a merge, by the one after it.
+    /// Maximum size written by the next compaction; excludes a running compaction.
     due_bytes: u64,
     running: Option<RunningMerge>,
 }
 
 struct RunningMerge {
-    /// Maximum size written by this merge.
+    /// Maximum size written by this compaction.
     cost_bytes: u64,
-    /// Free bytes when the merge started.
+    /// Free bytes when the compaction started.
     free_bytes: u64,
-    /// Bytes written by the log and by new sorted runs since the merge started.
+    /// Bytes written by the log and by new sorted runs since the compaction started.
     others_bytes: u64,
 }
 
 impl RunningMerge {
-    /// Number of bytes written by the merge so far. They are no longer free, and become free again when the replaced
-    /// tables are deleted.
+    /// Number of bytes written by the compaction so far. They are no longer free, and become free again when the
+    /// replaced tables are deleted.
     fn written_bytes(&self, free_bytes: u64) -> u64 {
         let gone = self.free_bytes.saturating_sub(free_bytes);
         gone.saturating_sub(self.others_bytes).min(self.cost_bytes)
@@ -95,7 +96,7 @@ impl MergeReservations {
             .map_or(0, |merge| merge.written_bytes(free_bytes))
     }
 
-    /// Number of bytes that the current merge still has to write.
+    /// Number of bytes that the current compaction still has to write.
     fn remaining_bytes(&self, free_bytes: u64) -> u64 {
         self.running
             .as_ref()
@@ -103,11 +104,11 @@ impl MergeReservations {
     }
 }
 
-/// Result of checking the volume.
+/// Result of measuring the free disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct SpaceMeasurement {
     free_bytes: u64,
-    /// Bytes that will be written by the next merge and by flushing the data in memory.
+    /// Bytes that will be written by the next compaction and by flushing the data in memory.
     needed_bytes: u64,
     reserve_bytes: u64,
 }
@@ -130,13 +131,13 @@ impl DiskBudget {
         }
     }
 
-    /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
-    /// the log keeps growing in the meantime and deletions must not be rejected.
+    /// Checks whether there is space for a compaction that writes this many bytes. Half of the free-space reserve must
+    /// remain, because the log keeps growing in the meantime and deletions must not be rejected.
     pub(crate) fn check_space_for_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check_free_space(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
-    /// Checks whether there is space for a new sorted run in addition to the current merge.
+    /// Checks whether there is space for a new sorted run in addition to the current compaction.
     pub(crate) fn check_space_for_flush(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check_free_space(bytes, |seen, merges| {
             let left = merges.remaining_bytes(seen.free_bytes);
@@ -144,7 +145,7 @@ impl DiskBudget {
         })
     }
 
-    /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next merge.
+    /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next compaction.
     pub(crate) fn check_space_for_snapshot(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check_free_space(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
@@ -191,12 +192,12 @@ impl DiskBudget {
         self.measure(0).map_or(u64::MAX, |seen| seen.free_bytes)
     }
 
-    /// Sets the maximum size written by the next merge.
+    /// Sets the maximum size written by the next compaction.
     pub(crate) fn set_next_merge_cost(&self, due_bytes: u64) {
         self.lock_merge_reservations().due_bytes = due_bytes;
     }
 
-    /// Runs a merge that writes at most this many bytes.
+    /// Runs a compaction that writes at most this many bytes.
     pub(crate) fn track_merge<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
         self.lock_merge_reservations().running = (self.probe)().ok().map(|volume| RunningMerge {
             cost_bytes,
@@ -208,7 +209,7 @@ impl DiskBudget {
         merged
     }
 
-    /// Records bytes that were written by something other than a merge.
+    /// Records bytes that were written by something other than a compaction.
     pub(crate) fn record_written_bytes(&self, bytes: u64) {
         if let Some(merge) = &mut self.lock_merge_reservations().running {
             merge.others_bytes += bytes;
@@ -276,7 +277,7 @@ impl InsufficientSpace {
     }
 }
 
-/// Tracks the free space level. The level is stored, because leaving it requires more free space than entering it.
+/// Tracks the disk space level (ok, low or critical), with hysteresis.
 pub(crate) struct SpaceMonitor {
     disk_budget: Arc<DiskBudget>,
     level: DiskSpaceLevel,
@@ -317,8 +318,9 @@ impl SpaceMonitor {
         self.last_measurement.free_bytes
     }
 
-    /// Size of the rows that must be removed so that writes are accepted after the next merge. `live_bytes` of the
-    /// `tables_bytes` survive a merge. A removed row counts twice: it frees its space, and no merge needs space for it.
+    /// Size of the rows that must be removed so that writes are accepted after the next compaction. `live_bytes` of the
+    /// `tables_bytes` survive a compaction. A removed row counts twice: it frees its space, and no compaction needs
+    /// space for it.
     pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
         let SpaceMeasurement {
             free_bytes,
@@ -336,7 +338,7 @@ impl SpaceMonitor {
         missing_after.div_ceil(2).max(missing_for_merge)
     }
 
-    /// Free space below which writes are rejected: the reserve plus the size written by the next merge.
+    /// Free space below which writes are rejected: the free-space reserve plus the size written by the next compaction.
     pub(crate) fn required_free_bytes(&self) -> u64 {
         self.last_measurement
             .reserve_bytes
@@ -344,8 +346,8 @@ impl SpaceMonitor {
     }
 }
 
-/// Computes the new disk space level from the current `level`. It only becomes critical when the volume is
-/// actually almost full. At the low level there is still space for a merge, and deletions must be accepted.
+/// Computes the new disk space level from the current `level`. It only becomes critical when the volume is actually
+/// almost full. At the low level there is still space for a compaction, and deletions must be accepted.
 fn next_level(level: DiskSpaceLevel, seen: SpaceMeasurement) -> DiskSpaceLevel {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
@@ -360,7 +362,7 @@ fn next_level(level: DiskSpaceLevel, seen: SpaceMeasurement) -> DiskSpaceLevel {
     }
 }
 
-/// Free space needed to leave a level whose threshold is `bytes`.
+/// Free space needed to recover from a low or critical disk space level whose threshold is `bytes`.
 fn recovery_threshold(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 4)
 }
@@ -370,7 +372,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn level_drops_at_reserve_and_recovers_with_hysteresis() {
+    fn disk_space_level_drops_at_reserve_and_recovers_with_hysteresis() {
         let steps = [
             (1_000, DiskSpaceLevel::Ample),
             (999, DiskSpaceLevel::Low),
@@ -407,9 +409,9 @@ mod tests {
         }
     }
 
-    /// Deletions must be accepted as long as there is space for the merge that they need.
+    /// Deletions must be accepted as long as there is space for the compaction that they need.
     #[test]
-    fn merge_reservation_causes_low_but_not_critical_level() {
+    fn compaction_reservation_causes_low_but_not_critical_level() {
         assert_eq!(
             next_level(DiskSpaceLevel::Ample, measure(50_000, 900)),
             DiskSpaceLevel::Low
@@ -443,9 +445,9 @@ mod tests {
         );
     }
 
-    /// Bytes already written by a merge are no longer free and must not be subtracted twice.
+    /// Bytes already written by a compaction are no longer free and must not be subtracted twice.
     #[test]
-    fn running_merge_is_counted_once() {
+    fn running_compaction_is_counted_once() {
         let free = Arc::new(std::sync::atomic::AtomicU64::new(10_000));
         let probed = Arc::clone(&free);
         let probe: SpaceProbe = Arc::new(move || {
@@ -465,7 +467,7 @@ mod tests {
         room.track_merge(6_000, || {
             free.store(6_000, Ordering::Relaxed);
             assert_eq!(spare(&mut watch), 4_000);
-            // A new run uses space, and the next merge must read it as well.
+            // A newly flushed sorted run uses space, and the next compaction must read it as well.
             free.store(5_500, Ordering::Relaxed);
             room.record_written_bytes(500);
             room.set_next_merge_cost(6_500);

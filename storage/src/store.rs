@@ -22,9 +22,9 @@
 //!    hide those of the run. Only version 0.1 wrote rows through the journal and the memtable. If fjall has recovered
 //!    such rows, it writes them into a table together with the next run.
 //! 3. *A single thread writes the runs, oldest buffer first.* Otherwise older rows could replace newer ones. There are
-//!    at most two buffers. While one is being stored, the other may grow to 64 MiB, because a large merge can keep the
-//!    disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case 4. On
-//!    a small volume it waits earlier.
+//!    at most two buffers. While one is being stored, the other may grow to 64 MiB, because a large compaction can keep
+//!    the disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case
+//!    4. On a small volume it waits earlier.
 //! 4. *A run is only started if there is enough disk space.* Until then its rows stay in memory and in the log. Commits
 //!    do not wait, because the entries still to be applied may free space. Memory stays bounded, because the Raft core
 //!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits in the
@@ -56,7 +56,7 @@ use crate::verify::Verifier;
 use crate::write_buffer::{KeyRange, RowChange, WriteBuffer, WriteBufferView};
 
 /// Size at which a write buffer is flushed. It determines the memory use, the number of entries replayed after a crash,
-/// and how often runs are merged. Rows that change several times within one buffer are stored once.
+/// and how often runs are compacted. Rows that change several times within one buffer are stored once.
 const WRITE_BUFFER_BYTES: usize = 8 << 20;
 
 /// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not
@@ -69,15 +69,16 @@ const FREE_SPACE_DIVISOR: u64 = 32;
 const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
 const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
-/// When disk space is low, a flush must wait for the previous merge, and the write buffer may meanwhile grow
-/// to this multiple of the normal size. So deletions can continue, and history rows that are deleted during
-/// this time are never written to disk.
+/// When disk space is low, a flush must wait for the previous compaction, and the write buffer may meanwhile grow to
+/// this multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are
+/// never written to disk.
 const LOW_SPACE_FACTOR: usize = 32;
 
-/// Number of unmergeable sorted runs at which the next flush waits. It leaves a margin to [`RUNS_LISTED_MAX`].
+/// Number of sorted runs at which flushes stall while compaction is impossible. It leaves a margin to
+/// [`RUNS_LISTED_MAX`].
 const UNMERGEABLE_RUNS_MAX: usize = 200;
 
-/// Number of additional sorted runs that may be stored if their deletions make the merge fit on the disk.
+/// Number of additional sorted runs that may be stored if their deletions make the compaction fit on the disk.
 const EXTRA_DELETION_RUNS_MAX: usize = 40;
 
 /// Number of keys sampled from a flush under load, to estimate the size of the rows that it overwrites.
@@ -90,7 +91,7 @@ const IDLE_THRESHOLD: Duration = Duration::from_secs(60);
 /// Retry delay after a flush has failed because the disk is full.
 const DISK_FULL_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Polling interval of a thread that waits for a flush or a merge.
+/// Polling interval of a thread that waits for a flush or a compaction.
 const STORE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Interval at which a waiting thread rechecks the disk space.
@@ -102,17 +103,18 @@ pub(crate) struct Store {
     pub(crate) dir: PathBuf,
     pub(crate) faults: Faults,
     buffers: Mutex<BufferState>,
-    /// Notified when a write buffer was sealed or flushed, when there may be something to merge, or when the threads
+    /// Notified when a write buffer was sealed or flushed, when there may be something to compact, or when the threads
     /// must stop.
     changed: Condvar,
-    /// Held while a run is written. No merge starts meanwhile, so the tables of a failed run can be distinguished from
-    /// all others.
+    /// Held while a write buffer is flushed. No compaction starts meanwhile, so the tables of a failed flush can be
+    /// distinguished from all others.
     writing_run: Mutex<()>,
     pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) verifier: Verifier,
-    /// Estimated size of the stored rows that this process has deleted or overwritten since the last full merge.
+    /// Estimated size of the stored rows that this process has deleted or overwritten since the last full compaction.
     pub(crate) garbage_bytes: AtomicU64,
-    /// Sum of the sizes of the largest row of each run that this process has stored since the last full merge.
+    /// Sum of the sizes of the largest row of each sorted run that this process has stored since the last full
+    /// compaction.
     pub(crate) largest_rows_bytes: AtomicU64,
     /// Keeps the data directory locked as long as the store can be written.
     _lock: Arc<DataDirLock>,
@@ -120,14 +122,14 @@ pub(crate) struct Store {
 
 /// State of the write buffers, which hold rows that are not flushed to fjall yet.
 struct BufferState {
-    /// The applied position, including the buffered rows.
+    /// The applied log position, including the buffered rows.
     applied: LogBase,
     active: Arc<WriteBuffer>,
     /// Fill level of the active write buffer ([`WriteBuffer::put`]).
     active_bytes: usize,
-    /// The sealed write buffer that is being flushed, with its applied position.
+    /// The sealed write buffer that is being flushed, with its applied log position.
     flushing: Option<(Arc<WriteBuffer>, LogBase)>,
-    /// The applied position stored in fjall.
+    /// The applied log position stored in fjall.
     stored: LogBase,
     /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
     /// because the page cache does not prove that earlier data is on disk.
@@ -143,11 +145,11 @@ struct BufferState {
     idle_flush_requested: bool,
     /// Set if a new sorted run was flushed, or disk space has become low.
     has_merge_work: bool,
-    /// Set if there is not enough disk space for the next merge.
+    /// Set if there is not enough disk space for the next compaction.
     blocked_merge: Option<BlockedMerge>,
     /// The latest size of the live rows, measured while disk space was low.
     live: Option<LiveRowsSize>,
-    /// Lowest table number that a failed flush or merge may have left behind.
+    /// Lowest SST file number that a failed flush or compaction may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
     closing: bool,
@@ -189,8 +191,8 @@ impl BufferedView {
     }
 }
 
-/// The store with its threads. Dropping it stops them after the current run and merge, and after any due merge of large
-/// rows. Rows that are not stored yet are restored from the log.
+/// The store with its threads. Dropping it stops them after the current flush and compaction, and after any due
+/// compaction of large rows. Rows that are not stored yet are restored from the log.
 pub(crate) struct RunningStore {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
@@ -218,7 +220,7 @@ impl RunningStore {
             .name(name.into())
             .spawn(move || store.run_worker(work));
         let thread = thread.map_err(|source| {
-            StorageError::file("cannot start the writer thread for", &self.store.dir, source)
+            StorageError::file("cannot start a background thread for the state directory", &self.store.dir, source)
         })?;
         self.threads.push(thread);
         Ok(())
@@ -285,7 +287,7 @@ impl Store {
         self.changed.wait(layers).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The applied position, including buffered rows.
+    /// The applied log position, including buffered rows.
     pub(crate) fn applied_position(&self) -> LogBase {
         self.lock_buffers().applied
     }
@@ -300,7 +302,7 @@ impl Store {
         self.lock_buffers().stored.id.index
     }
 
-    /// A consistent view of the buffered rows with their applied position, and of the stored rows.
+    /// A consistent view of the buffered rows with their applied log position, and of the stored rows.
     pub(crate) fn view(&self) -> (BufferedView, Snapshot) {
         let layers = self.lock_buffers();
         let gathered = BufferedView {
@@ -424,10 +426,10 @@ impl Store {
         self.changed.notify_all();
     }
 
-    /// Flushes the buffered rows when disk space is low, so that merging them can free the space of deleted rows. Does
-    /// not block.
+    /// Flushes the buffered rows when disk space is low, so that compacting them can free the space of deleted rows.
+    /// Does not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
-        // Skip the flush if merging is impossible, because sorted runs would only accumulate.
+        // Skip the flush if compaction is impossible, because sorted runs would only accumulate.
         if self.lock_buffers().blocked_merge.is_none() && !self.verifier.is_state_damaged() {
             self.seal_buffer_if_large_enough(1)?;
         }
@@ -459,7 +461,7 @@ impl Store {
         self.lock_buffers().closing
     }
 
-    /// Records whether the next merge is blocked. Returns whether it was blocked before.
+    /// Records whether the next compaction is blocked. Returns whether it was blocked before.
     pub(crate) fn set_blocked_merge(&self, stuck: Option<BlockedMerge>) -> bool {
         std::mem::replace(&mut self.lock_buffers().blocked_merge, stuck).is_some()
     }
@@ -481,7 +483,7 @@ impl Store {
         self.changed.notify_all();
     }
 
-    /// Waits until there may be something to merge, or until the timeout. Returns false when the thread must stop.
+    /// Waits until there may be something to compact, or until the timeout. Returns false when the thread must stop.
     pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
         let idle = |layers: &mut BufferState| !layers.has_merge_work && !layers.closing;
         let waited = self
@@ -516,7 +518,7 @@ impl Store {
     /// thread that no longer exists.
     fn run_worker(&self, work: fn(&Store) -> Result<(), StorageError>) {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
-            .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
+            .unwrap_or_else(|_| Err(StorageError::Panicked("a flush or compaction thread of the state tables panicked".into())));
         if let Err(error) = result {
             let mut layers = self.lock_buffers();
             // The first failure is kept, because it is the cause of later ones.
@@ -560,7 +562,7 @@ impl Store {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
             let mut room = self.disk_budget.check_space_for_flush(bytes);
             if room.is_err() && self.disk_budget.is_merging() {
-                // The merge will free space when it finishes.
+                // The compaction will free space when it finishes.
                 std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
             }
@@ -579,8 +581,8 @@ impl Store {
                     .blocked_merge
                     .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.shortage));
             }
-            // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
-            // the space for their merge.
+            // When disk space is low, each sorted run is compacted before the next one is written. Otherwise the runs
+            // could use up the space for their compaction.
             let must_merge = can_merge
                 && (levels.is_merge_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
@@ -616,8 +618,8 @@ impl Store {
         }
     }
 
-    /// Writes the rows and the applied position as one run. If the volume fills meanwhile, the write buffer stays
-    /// sealed.
+    /// Writes the rows and the applied log position as one sorted run. If the volume fills meanwhile, the write buffer
+    /// stays sealed.
     fn flush_buffer_as_run(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
         self.check_failpoint(FailPoint::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
@@ -637,8 +639,8 @@ impl Store {
         self.disk_budget.record_written_bytes(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
-        // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and a snapshot
-        // installation waits until this is `None`.
+        // `flushing` is cleared last: nothing else may write to fjall while a write buffer is being flushed, and a
+        // snapshot installation waits until this is `None`.
         let mut layers = self.lock_buffers();
         layers.flushing = None;
         (layers.stored, layers.durable) = (point, point);
@@ -657,7 +659,8 @@ impl Store {
         let stored_bytes = |key: &Bytes| match self.tree.keyspace.size_of(key) {
             Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
             Err(_) => {
-                // Skip this row in the estimate. The verifier diagnoses and reports the problem.
+                // Omit the unreadable row from the size estimate. The background checksum verifier diagnoses and
+                // reports the problem.
                 self.verifier.request_urgent_pass();
                 0
             }
@@ -665,8 +668,8 @@ impl Store {
         keys.iter().map(stored_bytes).sum::<u64>() * count as u64 / keys.len().max(1) as u64
     }
 
-    /// Atomically applies these ascending changes of about `bytes`, and sets the applied position to `point`. They are
-    /// durable when this returns. After [`StorageError::InsufficientSpace`], nothing has changed.
+    /// Atomically applies these ascending changes of about `bytes`, and sets the applied log position to `point`. They
+    /// are durable when this returns. After [`StorageError::InsufficientSpace`], nothing has changed.
     pub(crate) fn write_sorted_run(
         &self,
         point: LogBase,
@@ -674,14 +677,14 @@ impl Store {
         changes: impl Iterator<Item = Result<RowChange, StorageError>>,
     ) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
-        // Count two new sorted runs, because rows recovered from the journal are flushed as a separate run.
+        // Count two new sorted runs, because rows recovered from the fjall journal file are flushed as a separate run.
         if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.lock_buffers().unfinished_from.is_some() {
             return Err(InsufficientSpace::disk_full(bytes).into());
         }
         let error = |source| self.convert_error(source);
         self.write_tables(bytes, || {
             let mut run = self.tree.keyspace.start_ingestion().map_err(error)?;
-            // The applied position is written first, because it belongs to table 0 and keys must ascend.
+            // The applied log position is written first, because it belongs to table 0 and keys must ascend.
             run.write(APPLIED_POSITION_KEY, encode_applied_position(point))
                 .map_err(error)?;
             for change in changes {
@@ -697,8 +700,8 @@ impl Store {
         })
     }
 
-    /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished_tables`],
-    /// and a full volume is reported as [`StorageError::InsufficientSpace`].
+    /// Performs a flush or a compaction of about `bytes`. If it fails, its files are left for
+    /// [`Store::remove_unfinished_tables`], and a full volume is reported as [`StorageError::InsufficientSpace`].
     pub(crate) fn write_tables(
         &self,
         bytes: u64,
@@ -717,8 +720,8 @@ impl Store {
         Err(InsufficientSpace::disk_full(bytes).into())
     }
 
-    /// Waits for the current flush, and deletes the files left by failed flushes and merges. Only called by
-    /// the merge thread, before each merge.
+    /// Waits for the current flush, and deletes the files left by failed flushes and compactions. Only called by the
+    /// compaction thread, before each compaction.
     pub(crate) fn remove_unfinished_tables(&self) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(first) = self.lock_buffers().unfinished_from else {

@@ -28,7 +28,7 @@ use crate::verify::Verifier;
 use crate::write_buffer::{KeyRange, RowChange};
 use crate::{database, journal};
 
-/// Timeout for removing the journals of version 0.1. If it expires, a later startup removes them.
+/// Timeout for removing the fjall journal files of version 0.1. If it expires, a later startup removes them.
 const JOURNAL_REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Size of a block in a table. Rows are mostly written, and scanned at startup; they are rarely read individually.
@@ -47,8 +47,8 @@ pub const KEY_BYTES_MAX: usize = 60_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Table(pub u8);
 
-/// The table of this crate's internal rows: the applied position, and the marker of an unfinished installation. Not
-/// accessible to callers, and not part of snapshots.
+/// The table of this crate's internal rows: the applied log position, and the marker of an unfinished snapshot
+/// installation. Not accessible to callers, and not part of snapshots.
 const INTERNAL_TABLE: Table = Table(0);
 pub(crate) const APPLIED_POSITION_KEY: [u8; 2] = [0, b'a'];
 pub(crate) const INSTALL_MARKER_KEY: [u8; 2] = [0, b'i'];
@@ -67,9 +67,9 @@ pub(crate) struct TablesContext {
 pub struct Tables(Arc<RunningStore>);
 
 impl Tables {
-    /// Opens or creates the tables. The journal scanner must have checked the directory first.
+    /// Opens or creates the tables. The fjall journal scanner must have checked the directory first.
     ///
-    /// Returns `Ok(None)` if the record of the applied position is corrupt.
+    /// Returns `Ok(None)` if the record of the applied log position is corrupt.
     pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
         let dir = context.paths.state_dir();
         let error = |source| StorageError::state(&dir, source);
@@ -145,8 +145,8 @@ impl Tables {
         }
     }
 
-    /// A consistent view of the rows and their applied position. Keep it only as long as needed, because it prevents
-    /// overwritten rows from being freed in memory and on disk.
+    /// A consistent view of the rows and their applied log position. Keep it only as long as needed, because it
+    /// prevents overwritten rows from being freed in memory and on disk.
     pub fn view(&self) -> TablesView {
         let (buffered, stored) = self.store().view();
         TablesView {
@@ -156,7 +156,7 @@ impl Tables {
         }
     }
 
-    /// Makes all rows up to the applied position durable and returns that position.
+    /// Makes all rows up to the applied log position durable and returns that position.
     ///
     /// # Errors
     /// [`StorageError::InsufficientSpace`], after which the rows are flushed later. Any other failed write or sync is fatal.
@@ -393,7 +393,7 @@ fn row_key(table: Table, key: &[u8]) -> Bytes {
     bytes.freeze()
 }
 
-/// Encodes the applied position: version, index, term, checksum and crc32.
+/// Encodes the applied log position: version, index, term, checksum and crc32.
 pub(crate) fn encode_applied_position(applied: LogBase) -> Bytes {
     let mut out = vec![1];
     encode_log_base(&mut out, applied);

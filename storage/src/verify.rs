@@ -1,7 +1,7 @@
 //! Scrubs the tables of a running node, so that corruption is detected while peers and backups still have a good copy.
 //!
-//! Most of the history is never read, and the next merge may be months away. So a thread verifies the checksum of every
-//! table and manifest of both databases: after startup, and then once a day. It uses 3% of the disk time. After a
+//! Most of the history is never read, and the next compaction may be months away. So a thread verifies the checksum of
+//! every table and manifest of both databases: after startup, and then once a day. It uses 3% of the disk time. After a
 //! failed read, it verifies immediately and at full speed.
 //!
 //! Results are not persisted. After a restart, the same corruption is detected again.
@@ -30,7 +30,8 @@ const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// After each chunk, the verifier pauses for this multiple of the time that the chunk took.
 const VERIFY_PAUSE_FACTOR: u32 = 32;
 
-/// Delay after which detected corruption is checked again. A merge may have replaced the file while it was being read.
+/// Delay after which detected corruption is checked again. A compaction may have replaced the file while it was being
+/// read.
 const RECHECK_DELAY: Duration = Duration::from_millis(100);
 
 /// Result of the latest verification pass.
@@ -65,7 +66,7 @@ struct VerifierInner {
 #[derive(Debug, Default)]
 struct VerifierState {
     report: VerificationReport,
-    /// Set after a failed read, until a pass has ended.
+    /// Set after a failed read, until a checksum verification pass has ended.
     is_urgent: bool,
     is_closing: bool,
 }
@@ -98,7 +99,7 @@ impl Verifier {
         self.latest_report()
     }
 
-    /// Requests an immediate pass after a failed read, unless corruption is already known.
+    /// Requests an immediate checksum verification after a failed read, unless corruption is already known.
     pub(crate) fn request_urgent_pass(&self) {
         let mut progress = self.lock_state();
         progress.is_urgent |= progress.report.state.is_empty();
@@ -111,7 +112,7 @@ impl Verifier {
         let builder = std::thread::Builder::new().name("verifier".into());
         let thread = builder.spawn(move || verifier.run()).map_err(|source| {
             StorageError::file(
-                "cannot start the verification thread for",
+                "cannot start the checksum verification thread for the data directory",
                 &self.0.paths.root,
                 source,
             )
@@ -161,7 +162,7 @@ impl Verifier {
     fn run_pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
         let found = [DatabaseKind::State, DatabaseKind::Wal].map(|database| {
             let found = self.find_corruption(database, pause).inspect_err(|error| {
-                tracing::warn!(%error, "failed to verify tables; retrying in a minute");
+                tracing::warn!(%error, "failed to verify the checksums of the table files; retrying in a minute");
             });
             found.ok().map(|found| self.record_corruption(database, found))
         });
@@ -197,7 +198,7 @@ impl Verifier {
         for table in suspected {
             found.extend(table.verify()?.map(|damage| (table, damage)));
         }
-        // A table that is still listed afterwards was not replaced while it was read.
+        // A table that is still in the manifest after its verification was not replaced while it was read.
         let second = survey()?;
         let listed = found
             .into_iter()

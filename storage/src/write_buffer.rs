@@ -25,8 +25,8 @@ use crate::secret_hash::SecretHashBuilder;
 /// Approximate memory for a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
 
-/// Size counted for each commit, so that commits without rows are eventually stored too. The log is retained until
-/// then.
+/// Bytes added to the buffer size for each commit, so that even commits without rows eventually trigger a flush. The
+/// log is retained until then.
 const COMMIT_OVERHEAD_BYTES: usize = 64;
 
 /// Overwritten rows are not stored, but stay in memory. Including them, a write buffer may use this multiple of its
@@ -55,7 +55,7 @@ pub(crate) struct WriteBuffer {
 
 #[derive(Debug, Default)]
 struct Rows {
-    /// Rows in write order. The position of a row is its *number*.
+    /// Rows in write order. Rows refer to each other by their index here.
     rows: Vec<Row>,
     /// The bytes of all distinct keys, concatenated.
     keys: Vec<u8>,
@@ -96,7 +96,7 @@ impl Row {
 }
 
 impl Rows {
-    /// Appends a row whose value is in the newest buffer.
+    /// Appends a row whose value is in the value buffer of the newest commit.
     fn push(&mut self, key: &[u8], mut ranges: RowRanges) {
         let Rows {
             rows, keys, hasher, ..

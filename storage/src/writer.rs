@@ -1,8 +1,8 @@
-//! The log writer: the only thread that writes `wal/`, the file `mark` and received snapshots.
+//! The log writer: the only thread that writes `wal/`, the log checkpoint file and received snapshots.
 //!
-//! The *mark* is a small file outside the log. It records up to which entry the log must exist, and
-//! duplicates the term and vote. If the log ends earlier at startup, entries were lost, and the node becomes
-//! *suspect*: its votes and acknowledgements do not count until a leader has resent the missing entries.
+//! The log checkpoint is a small file outside the log. It records up to which entry the log must exist, and duplicates
+//! the term and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes
+//! and acknowledgements do not count until a leader has resent the missing entries.
 //!
 //! In each iteration, the thread takes all queued writes, reduces them to one final operation per key, commits them as
 //! one synced fjall batch, and completes all of them in order (group commit). Writes that arrive during a sync are
@@ -10,12 +10,13 @@
 //!
 //! Steps of an iteration, each durable before the next starts:
 //! 1. Snapshot chunks are written as they arrive.
-//! 2. If the batch removes entries at the end of the log, at or below the fsync position recorded in the mark, that
-//!    position is lowered. Otherwise a crash after step 3 would make a healthy node look as if it had lost entries.
+//! 2. If the batch removes entries at the end of the log, at or below the fsync position recorded in the checkpoint,
+//!    that position is lowered. Otherwise a crash after step 3 would make a healthy node look as if it had lost
+//!    entries.
 //! 3. The batch is committed.
-//! 4. If the term, the vote or the suspect state (possible data loss) has changed, the file `mark` is written. A vote
-//!    must be in the log and in that file before it is sent: if one of them is corrupted later, the other prevents a
-//!    second vote in the same term.
+//! 4. If the term, the vote or the data loss flag has changed, the log checkpoint file is written. A vote must
+//!    be in the log and in that file before it is sent: if one of them is corrupted later, the other prevents a second
+//!    vote in the same term.
 //! 5. The writes are reported as complete, and the messages that depend on them may be sent.
 //!
 //! Between iterations, the recorded fsync position advances with the log: every 8 MiB or every second during writes,
@@ -76,7 +77,7 @@ const SYNCED_POSITION_LAG_TIME: Duration = Duration::from_secs(1);
 const SYNCED_POSITION_IDLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
-/// and no disk can lose its entire reserve within this time.
+/// and no disk can lose its entire free-space reserve within this time.
 const SPACE_MEASURE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Idle time after which the memtables are flushed.
@@ -188,8 +189,8 @@ impl LogWriter {
         self,
         on_completion: impl FnMut(WriterEvent) + Send + 'static,
     ) -> std::io::Result<WriterHandle> {
-        // This channel can be unbounded, because the core submits at most `uncommitted_bytes_max` before it learns that
-        // a write is durable. A sender that blocked here would delay heartbeats.
+        // This channel can be unbounded, because the Raft core submits at most `uncommitted_bytes_max` before it learns
+        // that a write is durable. A sender that blocked here would delay heartbeats.
         let (submit, queue) = mpsc::channel();
         let metrics = self.state.metrics.clone();
         let is_closing = Arc::new(AtomicBool::new(false));
@@ -222,8 +223,8 @@ pub struct WriterHandle {
 }
 
 impl WriterHandle {
-    /// Queues a write without blocking. The queue is bounded by the core's limits on uncommitted and in-flight data.
-    /// After a failure, the write is silently dropped.
+    /// Queues a write without blocking. The queue is bounded by the Raft core's limits on uncommitted and in-flight
+    /// data. After a failure, the write is silently dropped.
     pub fn submit(&self, persist: Persist) {
         if let Some(submit) = &self.submit {
             // The send fails only after the thread has reported `Failed`.
@@ -297,11 +298,11 @@ struct Writer<'a> {
     unmarked_bytes: u64,
     /// When the recorded fsync position was last at the end of the log.
     marked_at: Instant,
-    /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
+    /// Highest commit index that the Raft core has reported. It is written together with the next batch, never alone.
     commit: Index,
     /// When the writer last started processing queued writes.
     busy_at: Instant,
-    /// Whether the tables were notified of the current idle period.
+    /// Whether the idle flush was already requested since the last write.
     is_idle: bool,
     /// When the free disk space was last measured.
     measured_at: Instant,
@@ -322,7 +323,7 @@ impl<'a> Writer<'a> {
             receiving: None,
             cleaner: Cleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
                 StorageError::file(
-                    "cannot start the log cleaner thread for",
+                    "cannot start the log cleanup thread for the node with membership file",
                     &state.members_path,
                     source,
                 )
@@ -445,7 +446,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Commits a batch, and updates the file `mark` before and after it as needed (steps 2 to 4 in the module
+    /// Commits a batch, and updates the log checkpoint file before and after it as needed (steps 2 to 4 in the module
     /// documentation).
     fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
         if let Some(lower) = self.lowered_synced_position(&fold)? {
@@ -507,7 +508,7 @@ impl<'a> Writer<'a> {
         self.state
             .metrics
             .record_batch(count, bytes as u64, started.elapsed());
-        // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
+        // The bytes are counted twice: they are in the fjall journal file, and will soon be in a table as well.
         self.state.disk_budget.record_written_bytes(2 * bytes as u64);
         self.check_failpoint(FailPoint::WalCommitted)?;
         self.unmarked_bytes += bytes as u64;
@@ -547,7 +548,7 @@ impl<'a> Writer<'a> {
         Ok(Some(LogCheckpoint { synced, ..mark }))
     }
 
-    /// The contents for the file `mark`, with the current end of the log as the fsync position.
+    /// The contents for the log checkpoint file, with the current end of the log as the fsync position.
     fn checkpoint_at_log_end(&self) -> LogCheckpoint {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
         LogCheckpoint {

@@ -62,8 +62,8 @@ fn commit_random_changes(tables: &Tables, model: &mut Model, random: &mut StdRng
     batch.commit(point).unwrap();
 }
 
-/// Writes, overwrites and deletes about 60 MiB of rows across several flushes and merges, and compares gets, scans and
-/// views with a reference map. Then restarts from the flushed state and repeats.
+/// Writes, overwrites and deletes about 60 MiB of rows across several flushes and compactions, and compares gets, scans
+/// and views with a reference map. Then restarts from the flushed state and repeats.
 #[test]
 fn readers_see_buffered_and_stored_rows_as_one_table() {
     let dir = temp_dir();
@@ -118,7 +118,7 @@ fn readers_see_buffered_and_stored_rows_as_one_table() {
     }
 }
 
-/// After a crash during a flush, the rows match their applied position.
+/// After a crash during a flush, the rows match their applied log position.
 #[test]
 fn rows_and_applied_position_are_stored_atomically() {
     let (dir, album) = (temp_dir(), temp_dir());
@@ -293,10 +293,10 @@ fn legacy_journal_rows_do_not_override_newer_rows() {
     assert_eq!(value(dir.path()), ("fourth".into(), Index(4)));
 }
 
-/// Many small sorted runs overwrite and delete rows of each other and of a larger, older level. Merging must
+/// Many small sorted runs overwrite and delete rows of each other and of a larger, older level. Compaction must
 /// preserve the result.
 #[test]
-fn merges_preserve_rows() {
+fn compactions_preserve_rows() {
     let dir = temp_dir();
     let points = init_dir_with_log(dir.path(), 200);
     let mut random = StdRng::seed_from_u64(11);
@@ -325,9 +325,9 @@ fn merges_preserve_rows() {
     node.close();
 }
 
-/// A scan keeps one block of each run in memory, and a block is as large as its largest row.
+/// A scan keeps one block of each sorted run in memory, and a block is as large as its largest row.
 #[test]
-fn runs_with_large_rows_are_merged_before_restart() {
+fn sorted_runs_with_large_rows_are_compacted_before_restart() {
     const ROW_BYTES: usize = 10_000_000;
     let dir = temp_dir();
     let points = init_dir_with_log(dir.path(), 5);

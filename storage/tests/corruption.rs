@@ -1,6 +1,6 @@
 //! Tests corruption: flipped bits, zeroed sectors, missing files. Either no acknowledged data is lost, or the node
-//! fails to start or becomes suspect. Data is never lost silently, except for the one documented limitation, which is
-//! also tested.
+//! fails to start or reports possible data loss. Data is never lost silently, except for the one documented limitation,
+//! which is also tested.
 
 use std::path::{Path, PathBuf};
 
@@ -117,9 +117,9 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
     OpenOutcome::Intact
 }
 
-/// Tests every kind of corruption of a journal in `wal/`, below the recorded fsync position.
+/// Tests every kind of corruption of a fjall journal file in `wal/`, below the recorded fsync position.
 #[test]
-fn every_kind_of_journal_corruption_makes_node_suspect() {
+fn every_kind_of_journal_corruption_is_reported_as_data_loss() {
     let sample = sample_data_dir(&[1, 2, 3], true);
     let [first, second, third, end] = sample.batches[..] else {
         panic!("three batches")
@@ -183,7 +183,7 @@ fn every_kind_of_journal_corruption_makes_node_suspect() {
 /// The last batch is acknowledged but above the recorded fsync position. It proves that the earlier batches were
 /// synced, but corruption within it looks like a write that was never acknowledged. This is the known limitation.
 #[test]
-fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous() {
+fn torn_tail_above_checkpoint_is_truncated_and_only_last_batch_is_ambiguous() {
     let sample = sample_data_dir(&[1, 2, 3], false);
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
@@ -221,14 +221,14 @@ fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous
 /// the preceding data was synced. So an acknowledged batch above the recorded fsync position must not be mistaken for a
 /// torn write.
 #[test]
-fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
+fn corrupt_sequence_number_above_checkpoint_is_not_torn_tail() {
     let sample = sample_data_dir(&[1, 2, 3], false);
     for batch in &sample.batches[..3] {
         for bit in 0..64 {
             let outcome = sample.open_outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
             let is_last = *batch == sample.batches[2];
-            // In the last batch, the flip either preserves the order or is indistinguishable from a torn
-            // write.
+            // In the last batch, a bit flip in the sequence number either preserves the order or is indistinguishable
+            // from a torn write.
             let limit = is_last && outcome == OpenOutcome::SilentLoss { last: 9 };
             assert!(
                 matches!(outcome, OpenOutcome::Intact | OpenOutcome::Suspect) || limit,
@@ -238,7 +238,7 @@ fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
     }
 }
 
-/// A wrong sequence number in the only batch of a new journal: an intact batch is not a torn write.
+/// A wrong sequence number in the only batch of a new fjall journal file: an intact batch is not a torn write.
 #[test]
 fn out_of_order_batch_after_rotation_is_corruption() {
     let sample = sample_data_dir(&[1, 2, 3], true);
@@ -254,8 +254,8 @@ fn out_of_order_batch_after_rotation_is_corruption() {
     assert!(scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
 }
 
-/// Flips each bit of the journal and runs only the scanner. Each flip is either detected or does not affect the data
-/// read.
+/// Flips each bit of the fjall journal file and runs only the journal scanner. Each flip is either detected or does not
+/// affect the data read.
 #[test]
 fn scanner_detects_every_journal_bit_flip() {
     let sample = sample_data_dir(&[1, 2, 3], true);
@@ -298,10 +298,10 @@ fn scanner_detects_every_journal_bit_flip() {
     );
 }
 
-/// Opens the data directory after flipping a sample of the journal's bits. Entries are never lost or changed
+/// Opens the data directory after flipping a sample of the fjall journal's bits. Entries are never lost or changed
 /// silently.
 #[test]
-fn bit_flips_below_synced_position_never_lose_data_silently() {
+fn bit_flips_below_checkpoint_never_lose_data_silently() {
     let sample = sample_data_dir(&[1, 2, 3], true);
     let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for byte in (0..length).step_by(23) {
@@ -314,7 +314,7 @@ fn bit_flips_below_synced_position_never_lose_data_silently() {
 }
 
 #[test]
-fn zeroed_sector_below_synced_position_is_detected_as_data_loss() {
+fn zeroed_sector_below_checkpoint_is_detected_as_data_loss() {
     let sample = sample_data_dir(&[1, 2, 3], true);
     let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for sector in 0..length.div_ceil(512) {
@@ -332,8 +332,8 @@ fn suspected_data_loss_survives_restarts_until_cleared() {
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
     assert_eq!(since, Some(Boot(2)));
-    // After a leader has resent the lost entries and after two restarts, the node is still suspect (possible data
-    // loss), with the same boot number in its suspect state.
+    // After a leader has resent the lost entries and after two restarts, the node still reports possible data loss,
+    // with the same restart counter.
     let mut node = Node::open(dir.path());
     node.append(1, &[b"refilled", b"refilled", b"refilled", b"refilled"])
         .unwrap();
@@ -350,8 +350,8 @@ fn suspected_data_loss_survives_restarts_until_cleared() {
     assert_eq!(node.recovered.suspicion, None);
 }
 
-/// The Raft core can detect data loss that the storage cannot. It then marks the node as suspect with the
-/// current boot number.
+/// The Raft core can detect data loss that the storage cannot. It then persists a data loss flag with the current
+/// restart counter.
 #[test]
 fn data_loss_detected_by_core_is_persisted() {
     let sample = sample_data_dir(&[1, 2, 3], true);
@@ -374,10 +374,10 @@ fn data_loss_detected_by_core_is_persisted() {
     assert_eq!(open(sample.dir.path()).unwrap().recovered.suspicion, None);
 }
 
-/// A suspect node (one with possible data loss) that loses more data must catch up again. Its suspect state gets a new
-/// boot number, so that a leader that was about to clear the old state starts over.
+/// A node flagged for possible data loss that loses more data must catch up again. The flag gets a new restart counter,
+/// so that a leader that was about to clear the old flag starts over.
 #[test]
-fn additional_data_loss_renews_suspect_state() {
+fn additional_data_loss_renews_data_loss_flag() {
     let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let mut node = Node::open(dir.path());
@@ -391,12 +391,12 @@ fn additional_data_loss_renews_suspect_state() {
     assert_eq!(opened.recovered.suspicion, Some(Boot(3)), "{:?}", opened.findings);
     assert_eq!(opened.identity.boot, Boot(3));
     drop(opened);
-    // Without additional loss, the boot number in the suspect state stays the same.
+    // Without additional loss, the restart counter in the data loss flag stays the same.
     assert_eq!(open(dir.path()).unwrap().recovered.suspicion, Some(Boot(3)));
 }
 
 #[test]
-fn suspect_state_survives_one_corrupt_mark_file_slot() {
+fn data_loss_flag_survives_one_corrupt_checkpoint_file_slot() {
     let sample = sample_data_dir(&[1, 2, 3], true);
     for slot in 0..2 {
         let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
@@ -437,7 +437,7 @@ fn suspected_data_loss_is_persisted_before_truncation() {
 }
 
 #[test]
-fn suspect_single_node_starts_only_after_accept_loss() {
+fn single_node_with_data_loss_starts_only_after_accept_loss() {
     let sample = sample_data_dir(&[1], true);
     let third = sample.batches[2];
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(third + 60));
@@ -544,7 +544,7 @@ fn force_single_records_former_cluster() {
 }
 
 #[test]
-fn stale_data_dir_copy_is_suspect_and_gets_unused_boot_number() {
+fn stale_data_dir_copy_is_data_loss_and_gets_unused_restart_counter() {
     // Even a copy from before other members joined is not treated as a single node, because those members can
     // restore its data.
     for members in [&[1][..], &[1, 2, 3]] {
@@ -562,7 +562,7 @@ fn stale_data_dir_copy_is_suspect_and_gets_unused_boot_number() {
 }
 
 #[test]
-fn single_node_without_mark_and_log_gets_unused_boot_number() {
+fn single_node_without_checkpoint_and_log_gets_unused_restart_counter() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -606,7 +606,7 @@ fn only_voter_keeps_membership_after_losing_log() {
 }
 
 #[test]
-fn every_bit_flip_in_mark_file_is_detected() {
+fn every_bit_flip_in_checkpoint_file_is_detected() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2, 3]);
     Node::open(dir.path()).close();
@@ -635,7 +635,7 @@ fn every_bit_flip_in_mark_file_is_detected() {
 }
 
 #[test]
-fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
+fn corrupt_checkpoint_slot_is_repaired_but_means_data_loss_with_torn_tail() {
     let sample = sample_data_dir(&[1, 2, 3], false);
     let third = sample.batches[2];
     let spoil = |dir: &Path| {
@@ -660,7 +660,7 @@ fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
 }
 
 #[test]
-fn missing_mark_file_makes_member_suspect_and_stops_single_node() {
+fn missing_checkpoint_file_flags_data_loss_on_member_and_stops_single_node() {
     for ids in [&[1u64][..], &[1, 2, 3]] {
         for lose in [
             |path: &Path| std::fs::remove_file(path),
@@ -690,7 +690,7 @@ fn conflicting_votes_in_one_term_are_rejected() {
     node.vote(4, 2).unwrap();
     copy_directory(dir.path(), copy.path());
     node.close();
-    // Use the file `mark`, with its vote, from a different history of the same node.
+    // Use the log checkpoint file, with its vote, from a different history of the same node.
     let slots = CheckpointSlots::read(&copy.path().join("mark")).unwrap();
     let CheckpointSlots::Read {
         mut mark, sequence, ..
@@ -715,7 +715,7 @@ fn conflicting_votes_in_one_term_are_rejected() {
 }
 
 #[test]
-fn log_truncated_below_applied_position_is_reset_and_suspect() {
+fn log_truncated_below_applied_position_is_reset_and_flagged_as_data_loss() {
     let sample = sample_data_dir(&[1, 2, 3], true);
     let node = Node::open(sample.dir.path());
     node.apply_through_index(13);
@@ -745,8 +745,8 @@ fn log_truncated_below_applied_position_is_reset_and_suspect() {
 }
 
 #[test]
-fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
-    // `wal/` is missing: the node is suspect, and the log starts at the applied position.
+fn lost_databases_are_reported_or_rebuilt_never_silently_empty() {
+    // `wal/` is missing: the node reports possible data loss, and the log starts at the applied position.
     let sample_a = sample_data_dir(&[1, 2, 3], true);
     let node = Node::open(sample_a.dir.path());
     node.apply_through_index(8);
@@ -757,7 +757,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     assert!(opened.recovered.suspicion.is_some());
     assert_eq!(opened.recovered.last.index, Index(8));
     drop(opened);
-    // `state/` is missing, but the log is complete: the log is replayed, and the node is not suspect.
+    // `state/` is missing, but the log is complete: the log is replayed, and the node reports no data loss.
     let sample_b = sample_data_dir(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_b.dir.path().join("state")).unwrap();
     let opened = open(sample_b.dir.path()).unwrap();
@@ -810,7 +810,7 @@ fn scanner_terminates_on_arbitrary_input() {
         let JournalScan { valid_bytes, .. } = scan(&bytes);
         assert!(valid_bytes <= length as u64, "seed {seed} round {round}");
     }
-    // Nested start markers: the worst case for a search at every offset.
+    // Nested batch start markers: the worst case for a search at every offset.
     let mut bytes = Vec::new();
     while bytes.len() < 1 << 20 {
         bytes.push(1);

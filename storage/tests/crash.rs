@@ -318,7 +318,7 @@ fn failed_write_is_fatal_and_stops_completions() {
     for point in points {
         let dir = temp_dir();
         init_data_dir(dir.path(), &[1]);
-        // Opening also passes the failpoints of the file `mark`, so the fault is armed only afterwards.
+        // Opening also passes the failpoints of the log checkpoint file, so the fault is armed only afterwards.
         let visits = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         let counter = visits.clone();
         let armed = Arc::new(std::sync::atomic::AtomicBool::new(false));
@@ -401,7 +401,7 @@ fn initialization_survives_crash_at_every_step() {
 }
 
 #[test]
-fn entries_above_synced_position_are_rewritten_before_sending() {
+fn entries_above_checkpoint_are_rewritten_before_sending() {
     let (dir, album) = (temp_dir(), temp_dir());
     init_data_dir(dir.path(), &[1]);
     let camera = CrashImageRecorder::new(dir.path(), album.path());
@@ -471,7 +471,7 @@ fn both_copies_of_vote_are_durable_before_sending() {
         panic!("no mark");
     };
     assert_eq!((mark.term, mark.vote), (Term(7), Some(NodeId(2))));
-    // The vote is stored twice: the log still has it when the file `mark` is one write behind, and vice versa.
+    // The vote is stored twice: the log still has it when the log checkpoint file is one write behind, and vice versa.
     for image in camera
         .images
         .lock()

@@ -77,7 +77,7 @@ fn every_record_bit_flip_and_truncation_is_detected() {
 }
 
 #[test]
-fn mark_slot_matches_golden_bytes() {
+fn checkpoint_slot_matches_golden_bytes() {
     let mark = LogCheckpoint {
         cluster_id: Some(ClusterId(0x11)),
         node_id: NodeId(2),
@@ -128,7 +128,7 @@ fn write_fixture_directory(dir: &Path) {
     let mut node = Node::open(dir);
     node.append(1, &[b"two", b"three", b"four"]).unwrap();
     node.vote(2, 1).unwrap();
-    // Data directories of the first versions also have state rows in fjall's journal.
+    // Data directories of early rnacos versions also have state rows in fjall's journal.
     node.apply_journaled_through_index(4);
     node.snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
@@ -227,8 +227,8 @@ fn directories_of_every_version_open() {
     check_fixture_directory(dir.path(), "v1");
 }
 
-/// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A
-/// journal is 64 MiB of mostly zeros, so only its content and its length are kept.
+/// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A fjall
+/// journal file is 64 MiB of mostly zeros, so only its content and its length are kept.
 fn pack_directory(dir: &Path) -> Vec<u8> {
     let mut archive = Vec::new();
     let mut dirs = vec![dir.to_owned()];

@@ -41,7 +41,7 @@ fn bootstrap_and_joining_nodes_initialize_directories() {
 }
 
 #[test]
-fn out_of_order_steps_are_rejected() {
+fn out_of_order_init_steps_are_rejected() {
     let dir = temp_dir();
     let mut directory = DataDir::open(dir.path()).unwrap();
     assert!(matches!(

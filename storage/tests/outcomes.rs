@@ -1,5 +1,5 @@
-//! End-to-end tests of corruption that only occurs on long-running nodes: older journals and applied positions. The
-//! expected outcomes are in the table in docs/internals/storage-format.md.
+//! End-to-end tests of corruption that only occurs on long-running nodes: older fjall journal files and applied log
+//! positions. The expected outcomes are in the table in docs/internals/storage-format.md.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use storage::{RecoveryFinding, Table};
 
 use crate::support::{Node, init_data_dir, newest_journal, open, read_sparse, temp_dir};
 
-/// A member with entries 2 to 6 in separate batches, applied one by one and closed cleanly.
+/// The data directory of a member with entries 2 to 6 in separate batches, applied one by one and closed cleanly.
 fn member_data_dir() -> tempfile::TempDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2, 3]);
@@ -22,13 +22,13 @@ fn member_data_dir() -> tempfile::TempDir {
     dir
 }
 
-/// Splits the only journal of a database into two, as a rotation would. Returns the path of the older one.
+/// Splits the only fjall journal file of a database into two, as a rotation would. Returns the path of the older one.
 fn rotate_journal(database: &Path) -> std::path::PathBuf {
     let only = newest_journal(database);
     let (bytes, _) = read_sparse(&only).unwrap();
     let scan = storage::journal::scan(&bytes);
     let end = usize::try_from(scan.valid_bytes).unwrap();
-    // The last batch goes into a separate journal.
+    // The last batch goes into a separate fjall journal file.
     let last = (1..end)
         .rev()
         .find(|at| {
@@ -68,7 +68,7 @@ fn rotated_journals_are_read_as_one() {
 }
 
 #[test]
-fn corrupt_older_log_journal_makes_node_suspect_and_ends_log() {
+fn corrupt_older_log_journal_is_reported_as_data_loss_and_ends_log() {
     let dir = member_data_dir();
     flip_middle_bit(&rotate_journal(&dir.path().join("wal")));
     let mut node = Node::open(dir.path());
@@ -106,7 +106,7 @@ fn state_with_corrupt_older_journal_is_quarantined_and_rebuilt() {
 }
 
 #[test]
-fn diverged_state_is_quarantined_and_makes_node_suspect() {
+fn diverged_state_is_quarantined_and_is_reported_as_data_loss() {
     let dir = member_data_dir();
     let mut node = Node::open(dir.path());
     node.append(1, &[b"entry 7"]).unwrap();
@@ -151,12 +151,13 @@ fn state_with_corrupt_applied_position_is_quarantined_and_rebuilt() {
     assert_eq!(row_count(&node), 6);
 }
 
-/// Sequence numbers determine that a row in a table file is newer than its version in the journal. A sequence number
-/// that corruption has increased must not reverse that order, or an old applied position would shadow newer rows.
+/// Sequence numbers determine that a row in a table file is newer than its version in the fjall journal file. A
+/// sequence number that corruption has increased must not reverse that order, or an old applied log position would
+/// shadow newer rows.
 #[test]
 fn corrupt_sequence_number_does_not_revive_old_applied_position() {
-    // Corrupt the first batch and one in the middle, raising each sequence number as far as the order between journals
-    // allows.
+    // Corrupt the first batch and one in the middle, raising each sequence number as far as the order between fjall
+    // journal files allows.
     for batch in [0, 2] {
         let dir = member_data_dir();
         let journal = newest_journal(&dir.path().join("state"));
@@ -216,7 +217,7 @@ fn corrupt_manifest_is_detected_before_fjall_reads_it() {
     }
 }
 
-/// Start offsets of the batches in a journal.
+/// Start offsets of the batches in a fjall journal file.
 fn batch_offsets(bytes: &[u8]) -> Vec<usize> {
     let whole = storage::journal::scan(bytes).batches;
     let is_boundary = |at: &usize| {

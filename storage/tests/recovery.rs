@@ -228,7 +228,7 @@ fn space_is_reported_at_startup_and_on_change() {
         (2_000, DiskSpaceLevel::Ample),
     ] {
         free.store(bytes, Ordering::SeqCst);
-        // The free space is measured before each append. The core decides which entries to accept.
+        // The free space is measured before each append. The Raft core decides which entries to accept.
         let entries = node.next_entries(1, &[b"x"]);
         node.submit(Persist {
             entries,
@@ -294,8 +294,8 @@ fn log_compaction_frees_disk_space() {
     }
     node.close();
     let bytes = crate::support::allocated_bytes(&dir.path().join("wal"));
-    // Allows for 16 MiB of live entries, two journals of 64 MiB, memtables being flushed, and tables waiting to be
-    // dropped.
+    // Allows for 16 MiB of live entries, two fjall journal files of 64 MiB, memtables being flushed, and tables waiting
+    // to be dropped.
     assert!(bytes < 240 << 20, "{} MiB", bytes >> 20);
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, None);

@@ -138,7 +138,7 @@ fn install_is_finished_or_restarted_after_crash_at_any_step() {
     install_with_crashes(5);
 }
 
-/// The first versions replaced rows in many steps. An installation that they left unfinished is completed from the
+/// Early rnacos versions replaced rows in many steps. An installation that they left unfinished is completed from the
 /// snapshot file.
 #[test]
 fn install_started_by_earlier_version_is_finished() {
@@ -224,7 +224,7 @@ fn install_with_crashes(last: u64) {
 }
 
 #[test]
-fn state_behind_log_without_snapshot_makes_node_suspect() {
+fn state_behind_log_without_snapshot_is_reported_as_data_loss() {
     let (dir, node, meta) = node_with_snapshot();
     node.tables.sync().unwrap();
     node.close();
@@ -237,7 +237,8 @@ fn state_behind_log_without_snapshot_makes_node_suspect() {
     })
     .unwrap();
     node.close();
-    // The state is lost, but the log continues from the snapshot: the state is rebuilt, and the node is not suspect.
+    // The state is lost, but the log continues from the snapshot: the state is rebuilt, and the node reports no data
+    // loss.
     std::fs::remove_dir_all(dir.path().join("state")).unwrap();
     let opened = open(dir.path()).unwrap();
     assert_eq!(

@@ -56,7 +56,7 @@ fn apply(node: &mut Node, number: u64, value: Option<Bytes>) {
     batch.commit(node.last).unwrap();
 }
 
-/// Waits for the next report of the space level while the writer is idle.
+/// Waits for the next report of the disk space level while the writer is idle.
 fn next_space_report(node: &Node) -> DiskSpaceLevel {
     node.wait_for_completion(|completion| match completion {
         WriterEvent::Space(space) => Some(space),
@@ -283,7 +283,8 @@ fn node_with_blocked_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
         apply(&mut node, row, Some(vec![row as u8; ROW_BYTES].into()));
     }
     node.tables.sync().unwrap();
-    // The reserve is 10 MiB. A flush must leave a quarter of the reserve free, and a merge must leave half.
+    // The free-space reserve is 10 MiB. A flush must leave a quarter of the reserve free, and a compaction must leave
+    // half.
     free_bytes.store(8 * MIB, Ordering::SeqCst);
     while node.has_enough_space() {
         next_space_report(&node);
@@ -318,7 +319,7 @@ fn assert_rows_stored(node: Node, dir: &Path, rows: u64) {
 }
 
 #[test]
-fn blocked_merge_resumes_when_space_is_added() {
+fn blocked_compaction_resumes_when_space_is_added() {
     let dir = temp_dir();
     let (mut node, free_bytes) = node_with_blocked_merge(dir.path(), 400);
     let deleted = delete_until_rejected(&mut node);
@@ -327,7 +328,7 @@ fn blocked_merge_resumes_when_space_is_added() {
 }
 
 #[test]
-fn blocked_merge_resumes_after_enough_deletions() {
+fn blocked_compaction_resumes_after_enough_deletions() {
     let dir = temp_dir();
     let (mut node, _) = node_with_blocked_merge(dir.path(), 400);
     for row in delete_until_rejected(&mut node)..390 {
@@ -339,7 +340,7 @@ fn blocked_merge_resumes_after_enough_deletions() {
 }
 
 #[test]
-fn slow_deletions_are_stored_once_merge_fits() {
+fn slow_deletions_are_stored_once_compaction_fits() {
     let dir = temp_dir();
     let (mut node, free_bytes) = node_with_blocked_merge(dir.path(), 100);
     let state = dir.path().join("state");
@@ -356,7 +357,7 @@ fn slow_deletions_are_stored_once_merge_fits() {
         }
         node.tables.durable_position()
     };
-    // The first deletion may be stored before the node knows that it cannot merge.
+    // The first deletion may be stored before the node knows that it has no space to compact.
     delete_slowly(0);
     assert_eq!(delete_slowly(1), delete_slowly(2));
     for row in 3..90 {

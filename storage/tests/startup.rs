@@ -197,7 +197,7 @@ fn stray_files_are_kept_and_do_not_block_startup() {
 }
 
 #[test]
-fn total_loss_is_predicted_and_leaves_empty_log() {
+fn total_data_loss_is_reported_by_inspect_and_leaves_empty_log() {
     let dir = sample_data_dir(SINGLE_NODE, true);
     std::fs::remove_file(largest_table(&dir.path().join("state"))).unwrap();
     assert!(
@@ -279,7 +279,7 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
 }
 
 #[test]
-fn log_of_earlier_incarnation_is_restored_with_advice() {
+fn log_from_before_reinitialization_is_restored_with_advice() {
     let (former, dir) = (sample_data_dir(SINGLE_NODE, false), temp_dir());
     let mut directory = DataDir::open(dir.path()).unwrap();
     let (incarnation, mut anew) = (raft::Incarnation(INCARNATION.0 + 1), members(SINGLE_NODE));
@@ -355,7 +355,7 @@ fn corrupt_log_table_below_applied_position_loses_nothing() {
     let dir = temp_dir();
     init_data_dir(dir.path(), SINGLE_NODE);
     let mut node = Node::open(dir.path());
-    // Write enough to start a second journal, so that the first entries are only in tables.
+    // Write enough to start a second fjall journal file, so that the first entries are only in tables.
     (0..90).for_each(|entry| node.append(1, &[&incompressible_bytes(entry, 1 << 20)]).unwrap());
     node.apply_through_index(88);
     node.tables.sync().unwrap();

@@ -1,4 +1,4 @@
-//! Adds hints to client errors.
+//! Adds hints on how to fix API errors, such as the flag to set.
 
 use crate::Failure;
 use client::ClientError;

@@ -34,7 +34,7 @@ pub(super) enum AiEntryKind {
 }
 
 impl AiEntryKind {
-    /// Path of the routes for this kind, relative to `/v3/admin/ai`.
+    /// API path for this kind of AI registry entry, relative to `/v3/admin/ai`.
     fn api_path(self) -> &'static str {
         match self {
             AiEntryKind::Mcp => "/mcp",
@@ -44,7 +44,7 @@ impl AiEntryKind {
         }
     }
 
-    /// The request parameter that carries the entry's name.
+    /// The request parameter that carries the name of the MCP server, agent, prompt or skill.
     fn name_parameter(self) -> &'static str {
         match self {
             AiEntryKind::Mcp => "mcpName",
@@ -63,7 +63,7 @@ impl AiEntryKind {
         }
     }
 
-    /// Extracts the entry's name from a row of a list response.
+    /// Extracts the name of an AI registry entry from a row of a list response.
     fn entry_name(self, row: &Value) -> String {
         field_or_empty(
             row,
@@ -166,7 +166,7 @@ fn not_latest_suffix(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
-/// Returns the server's error message if the entry or version does not exist.
+/// Returns the server's error message if the AI registry entry or its version does not exist.
 async fn not_found_message(
     context: &mut Context,
     kind: AiEntryKind,
@@ -196,7 +196,7 @@ async fn not_found_message(
     }
 }
 
-/// Asks for confirmation before changing a protected server.
+/// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
 fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
     match (route.is_dry_run, route.becomes_proposal()) {
         (true, _) => Ok(()),

@@ -204,8 +204,9 @@ pub(crate) struct ChangesCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct ClientsCommand {
-    /// Instead, show the requests of the last 24 hours that were rejected for missing credentials or permissions. If
-    /// authentication is not required yet, show the requests that would be rejected once it is.
+    /// Instead of the busiest clients, show the requests of the last 24 hours that were rejected for missing
+    /// credentials or permissions. If authentication is not required yet, show the requests that would be rejected once
+    /// it is.
     #[arg(long)]
     pub(crate) refused: bool,
     #[command(flatten)]
@@ -250,7 +251,7 @@ Examples:
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(
     clippy::large_enum_variant,
-    reason = "only one value exists per process, so its size is irrelevant"
+    reason = "this enum is created once per process, so its size is irrelevant"
 )]
 pub(crate) enum Action {
     /// Run the server.

@@ -20,7 +20,7 @@ use engine::settings::Cluster;
 /// Result of a successful command.
 #[derive(Debug)]
 pub enum ClusterOutcome {
-    /// Result of `status`.
+    /// The cluster status, for `rnacos cluster status`.
     View(Box<ClusterView>),
     /// The change was applied. Contains a message for the user.
     Done(String),
@@ -57,7 +57,7 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
 /// Executes the command and returns its result.
 ///
 /// # Errors
-/// See [`Failure`].
+/// The command failed, or its outcome is unknown.
 pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterOutcome, Failure> {
     let operator = create_admin_client(command, settings);
     match &command.action {

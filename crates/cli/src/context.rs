@@ -20,7 +20,7 @@ pub(crate) struct Context {
     pub(crate) is_protected: bool,
     /// Whether to show the user how to revert a release.
     pub(crate) offers_undo: bool,
-    /// Whether namespace IDs are used without a check.
+    /// Whether namespace IDs are used without checking that they exist.
     pub(crate) forces_namespace: bool,
 }
 
@@ -94,7 +94,7 @@ impl Context {
         })
     }
 
-    /// Checks the namespaces of a command; see [`crate::hints::check_namespace`].
+    /// Checks that the namespaces of a command exist; see [`crate::hints::check_namespace`].
     pub(crate) async fn check_namespaces(mut self, ids: &[&str]) -> Result<Context, Failure> {
         for id in ids.iter().filter(|_| !self.forces_namespace) {
             crate::hints::check_namespace(&mut self.client, id).await?;

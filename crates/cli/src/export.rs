@@ -146,8 +146,8 @@ async fn export_to_registry(
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
     if !base.exists() && !how.ignore_base && how.policy == ConflictPolicyArg::Overwrite {
         print_error(
-            "warning: no earlier import or sync with the remote registry is recorded (no sync base), so all remote \
-             items that differ are overwritten, even if they are newer",
+            "warning: no earlier import or sync with the remote registry is recorded, so all remote items that \
+             differ are overwritten, even if they are newer",
         );
     }
     let mut target = Target::open(client, context.client.clone(), kind, base).await?;
@@ -167,7 +167,7 @@ async fn export_to_registry(
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
-/// Compares the configs of a report with the configs in the target registry.
+/// Compares the configs listed in the export report with the configs in the target registry.
 async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut there = config_md5s(client, report).await?;
     // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.

@@ -69,7 +69,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         }
         FollowCommand::Finish { force, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("finish sync and remove the synced instances")?;
+            context.confirm_write("finish the registry sync and remove the mirrored instances")?;
             finish_sync(&mut context, *force).await
         }
     }
@@ -165,7 +165,7 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     if remaining.is_empty() {
         return Ok(Output::success(
             context.json,
-            "finishing sync: the synced instances are being removed",
+            "finishing sync: the instances mirrored between the registries are being removed",
         ));
     }
     print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
@@ -220,7 +220,7 @@ fn status_text(status: &Value) -> String {
         let namespaces = namespaces.into_iter().flatten().filter_map(Value::as_str);
         let namespaces: Vec<_> = namespaces.map(sanitize_line).collect();
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
-        lines.push(("instances copied from remote", number("/copiesHere").to_string()));
+        lines.push(("instances mirrored from the remote registry", number("/copiesHere").to_string()));
         lines.extend(sync_problems(status));
         lines.extend(problem_items(status));
         return render_lines(&lines);
@@ -335,10 +335,9 @@ fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
             sanitize_line(left.as_str().unwrap_or_default()),
         ));
     }
-    // Without a sync base (the state at the last sync), it is only known that the two registries differed when the sync
-    // started.
+    // Without a last-synced state, it is only known that the two registries differed when the sync started.
     let conflict = match status["hasBase"] == false {
-        true => "conflict (initially different, or changed on both sides)",
+        true => "conflict (different before the sync started, or changed on both sides)",
         false => "conflict (changed on both sides)",
     };
     for instance in list("instanceConflicts") {

@@ -8,7 +8,7 @@ use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;
 
-/// Polling interval.
+/// Interval between two health checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Polls the server until it is healthy or the timeout expires.

@@ -120,7 +120,7 @@ pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, grou
     );
 }
 
-/// Warns if a rule for this group and Data ID matches no config. Either may be empty, or a pattern.
+/// Warns if an approval rule for this group and Data ID matches no config. Either may be empty, or a pattern.
 pub(crate) async fn check_rule_scope(client: &mut Client, (namespace, group, data_id): Key<'_>) {
     if client
         .find_configs(namespace, group, data_id)

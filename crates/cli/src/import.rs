@@ -48,8 +48,8 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
-        // A zip file is often an export for another environment, so its configs are not recorded as the sync base (the
-        // last synced state) of a registry.
+        // A zip file is often an export for another environment, so its configs are not recorded as the last-synced
+        // state of a registry.
         source: if matches!(origin, ImportOrigin::Zip { .. }) {
             String::new()
         } else {
@@ -123,10 +123,10 @@ fn source_and_options(
 struct Import {
     client: Client,
     message: String,
-    /// The address under which the server records the sync base (the last synced state); empty to record none.
+    /// The registry address under which the server records the last-synced state; empty to record none.
     source: String,
     ignores_base: bool,
-    /// Whether the server has recorded the sync base.
+    /// Whether the server has recorded the imported MD5s as the last-synced state.
     stores_base: bool,
     filter: ImportFilter,
     /// Topics of import notices that do not apply, because the server's settings already satisfy them.
@@ -144,7 +144,7 @@ struct ImportBatchResponse {
 }
 
 impl Import {
-    /// Imports from a registry, and adopts any sync base that was stored under its other addresses.
+    /// Imports from a registry, and reuses the last-synced state recorded under another address of that registry.
     async fn run_pass_with_sync_base(
         &mut self,
         origin: &ImportOrigin,
@@ -166,9 +166,8 @@ impl Import {
         }
         if !self.stores_base {
             print_error(
-                "warning: the cluster is below feature level 5 and does not store a sync base (a record of what was \
-                 imported); repeat the import after the upgrade, or `rnacos follow` cannot detect which side has \
-                 changed",
+                "warning: the cluster is below feature level 5 and does not record what was imported; repeat the \
+                 import after the upgrade, or `rnacos follow` cannot detect which side has changed",
             );
         }
         Ok(report)
@@ -185,8 +184,8 @@ impl Import {
         let wanted = self.filter.clone();
         let taking = self.import_items(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
-        // If the server rejects the import, the source only sees a closed channel, so the server's error is checked
-        // first.
+        // If the server rejects the import, the task that reads the source only sees a closed channel, so the server's
+        // error is checked first.
         let advice = "import before adding an approval rule, or relax the rule first";
         finish_report(
             read,
@@ -303,7 +302,7 @@ impl Import {
     }
 }
 
-/// Completes the report of a pass with the result of reading the source, which may have ended prematurely.
+/// Completes the report of an import pass with the result of reading the source, which may have ended prematurely.
 ///
 /// # Errors
 /// The source failed before producing any item.

@@ -178,7 +178,7 @@ fn resolve_target_server(
             ));
         }
         Command::Backup(backup) if backup.query.is_some() => {}
-        // `health` selects its server for each attempt.
+        // `rnacos health` resolves the server address again for each attempt.
         Command::Cluster(_)
         | Command::Health(_)
         | Command::Completions { .. }
@@ -224,7 +224,7 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),
-        Command::Dev(_) => unreachable!("`dev` is handled as a separate action"),
+        Command::Dev(_) => unreachable!("`rnacos dev` is dispatched before the other commands"),
         Command::Man => manual::man_page(),
         Command::Version { json } => Ok(manual::version(json)),
     }

@@ -73,7 +73,7 @@ impl Output {
         Output::text(text)
     }
 
-    /// Sets the exit code to 1 if the result is negative.
+    /// Sets the exit code to 1 for a negative result, such as differences found by `config diff`.
     pub(crate) fn with_failure_exit_code(self, is_no: bool) -> Output {
         let exit = if is_no { Exit::Failed } else { self.exit };
         Output { exit, ..self }

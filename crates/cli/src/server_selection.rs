@@ -105,7 +105,7 @@ impl ServerSelection {
         self.reject_if_set_by_flag(
             &[&DATA_DIR_SETTINGS[..], &HTTP_PORT_SETTINGS].concat(),
             &reason,
-            "remove --data-dir and --http-port, or --url, RNACOS_URL and --profile",
+            "remove either --data-dir and --http-port, or --url, RNACOS_URL and --profile",
         )
     }
 
@@ -158,7 +158,7 @@ impl ServerSelection {
             )),
             LocalNode::Stopped => {
                 let reason = format!("no node is running with data directory {}", directory.display());
-                self.reject_if_set_by_flag(&DATA_DIR_SETTINGS, &reason, "select a member with --at")
+                self.reject_if_set_by_flag(&DATA_DIR_SETTINGS, &reason, "select a cluster member with --at")
                     .map(|()| None)
             }
             LocalNode::Unknown => Ok(None),

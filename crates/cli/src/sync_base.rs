@@ -1,5 +1,5 @@
-//! Reads and writes the server's sync base (the MD5 of each item at the last sync with another registry), for import
-//! and export.
+//! Reads and writes the server's last-synced state (the MD5 of each item at the last sync with another registry), for
+//! import and export.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use migration::sync_base::{Drift, Row, SYNC_BASE_ROUTE};
 /// Maximum number of entries per request.
 const ENTRIES_PER_REQUEST_MAX: usize = 1_000;
 
-/// Returns all entries; `None` if the server stores no sync base, or if the user may not read it.
+/// Returns the last-synced MD5s of all items; `None` if the server stores none, or if the user may not read them.
 pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>, Failure> {
     let rows = match own.request_extension(Method::GET, SYNC_BASE_ROUTE, &[]).await {
         Ok(rows) => rows,
@@ -24,7 +24,7 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
         Err(error) => return Err(error.into()),
     };
     let invalid = |reason: &dyn std::fmt::Display| {
-        Failure::Failed(format!("the server sent an invalid sync base: {reason}"))
+        Failure::Failed(format!("the server sent an invalid record of the last-synced state: {reason}"))
     };
     let rows: Vec<Row> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
     let entries = rows
@@ -34,26 +34,27 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
     Ok(Some(entries.into_iter().filter_map(|(_, entry)| entry).collect()))
 }
 
-/// The sync base (the MD5 of each item at the last sync) for the target registry of an export.
+/// The last-synced state (the MD5 of each item at the last sync) for the target registry of an export.
 #[derive(Debug, Default)]
 pub(crate) struct ExportBase {
     registry: RegistryId,
     /// Last synced MD5s, which the export uses to detect which side has changed.
     entries: BTreeMap<SyncKey, BaseMd5s>,
-    /// Keys whose sync base belongs to another registry. An export to a second registry must not overwrite them.
+    /// Items whose last-synced state belongs to another registry. An export to a second registry must not overwrite
+    /// them.
     foreign_keys: BTreeSet<SyncKey>,
     /// Pending updates; `None` removes the entry.
     updates: BTreeMap<SyncKey, Option<BaseMd5s>>,
-    /// Whether the server can store a sync base.
+    /// Whether the server can store a last-synced state.
     is_stored: bool,
-    /// Whether the sync base has several configs and the remote registry has none of them. The registry may have lost
-    /// its data.
+    /// Whether several configs were synced earlier and the remote registry now has none of them. The registry may have
+    /// lost its data.
     pub(crate) is_remote_emptied: bool,
 }
 
 impl ExportBase {
-    /// Reads the sync base, and selects the entries that belong to the registry at `address`. With `is_ignored`, the
-    /// export replaces them without using them.
+    /// Reads the last-synced state, and selects the entries that belong to the registry at `address`. With
+    /// `is_ignored`, the export replaces them without using them.
     pub(crate) async fn open(
         own: &mut Client,
         other: &mut Client,
@@ -85,7 +86,7 @@ impl ExportBase {
         Ok(base)
     }
 
-    /// Whether a sync base exists, so that the export can tell which side has changed.
+    /// Whether a last-synced state exists, so that the export can tell which side has changed.
     pub(crate) fn exists(&self) -> bool {
         !self.entries.is_empty()
     }
@@ -97,9 +98,9 @@ impl ExportBase {
             .map(|agreed| (agreed.local, agreed.remote))
     }
 
-    /// Compares the MD5s of an item with its last synced MD5s. If there is a sync base but no entry, both
-    /// sides have created the item since the last sync, or it changed before its entry was stored. A
-    /// difference is then a conflict.
+    /// Compares the MD5s of an item with its last synced MD5s. If there is a last-synced state but no entry, both sides
+    /// have created the item since the last sync, or it changed before its entry was stored. A difference is then a
+    /// conflict.
     pub(crate) fn drift(&self, entry: Option<(Md5, Md5)>, ours: Md5, theirs: Option<Md5>) -> Drift {
         match entry {
             None if self.exists() && theirs.is_some_and(|theirs| theirs != ours) => Drift::Conflict,
@@ -114,14 +115,14 @@ impl ExportBase {
         }
     }
 
-    /// Removes the entries for items that neither side has.
+    /// Forgets the last-synced MD5s of items that exist in neither registry.
     pub(crate) fn retain(&mut self, exists: impl Fn(&SyncKey) -> bool) {
         let gone = self.entries.keys().filter(|about| !exists(about));
         self.updates.extend(gone.map(|about| (about.clone(), None)));
     }
 
-    /// Stores the updates. The other entries are reassigned to the registry ID of this address, so that all entries
-    /// share one ID.
+    /// Saves the updated last-synced MD5s on the server. The other entries are reassigned to the registry ID of this
+    /// address, so that all entries share one ID.
     pub(crate) async fn store(&self, own: &mut Client) {
         let unchanged = self
             .entries
@@ -138,7 +139,7 @@ impl ExportBase {
                 .await
             {
                 print_error(format!(
-                    "warning: cannot update the sync base (the record of what was synced), so a later export may \
+                    "warning: cannot record the last-synced state of the exported items, so a later export may \
                      report conflicts: {error}"
                 ));
                 return;
@@ -147,7 +148,7 @@ impl ExportBase {
     }
 }
 
-/// Returns the MD5s of the remote configs in the namespaces of a sync base.
+/// Returns the MD5s of the remote configs in the previously synced namespaces.
 async fn remote_md5s(
     other: &mut Client,
     base: &[SyncBaseEntry],

@@ -115,7 +115,7 @@ fn run(
             };
             let rows: Result<Vec<_>, _> = lines.iter().map(row).collect();
             let rows =
-                rows.map_err(|error| Failure::Failed(format!("the node sent an invalid list: {error}")))?;
+                rows.map_err(|error| Failure::Failed(format!("the node sent an invalid list of users, roles or permissions: {error}")))?;
             Ok(Output::json(&rows))
         }
         Some(LocalResponse::Done(mut lines)) => {

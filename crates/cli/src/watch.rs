@@ -16,7 +16,7 @@ use engine::{clock, terminal};
 /// Delay before reconnecting.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
-/// A watched config or service, and the output of its changes.
+/// State of a `watch` command for one config or service.
 struct WatchState<'a, V> {
     key: Key<'a>,
     json: bool,
@@ -34,7 +34,7 @@ trait WatchTarget {
 
     /// Reads the current version and starts listening.
     async fn start_watching(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure>;
-    /// Handles a notification.
+    /// Handles a change notification pushed by the server.
     async fn handle_notification(
         &mut self,
         news: ChangeNotification,

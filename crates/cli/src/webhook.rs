@@ -80,7 +80,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
     }
 }
 
-/// Checks the namespace of a filter, unless it is a pattern.
+/// Checks that the namespace in a webhook's event filter exists, unless it is a pattern.
 async fn check_filter_namespace(context: Context, change: &HookArguments) -> Result<Context, Failure> {
     let id = change.of_namespace.as_deref().filter(|id| !id.contains('*'));
     context.check_namespaces(id.as_slice()).await

@@ -47,7 +47,7 @@ fn empty_window_accepts_any_size() {
 }
 
 #[test]
-fn sizes_match_list_model() {
+fn entry_size_queue_matches_reference_model() {
     for seed in 0..200 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut sizes = EntrySizeQueue::default();

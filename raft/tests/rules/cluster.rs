@@ -152,7 +152,7 @@ pub(crate) struct Cluster {
     next_id: u64,
 }
 
-/// Small limits, so that tests stay short.
+/// Raft settings with small limits, so that tests stay short.
 pub(crate) fn small_config() -> Config {
     Config {
         heartbeat_ticks: 2,
@@ -271,7 +271,7 @@ impl Cluster {
         self.run_effects(id);
     }
 
-    /// Executes the effects of a node until there are none left.
+    /// Executes the pending I/O of a node until there are none left.
     fn run_effects(&mut self, id: NodeId) {
         while self.nodes[&id].is_up && self.nodes[&id].raft.has_effects() {
             let effects = self.nodes.get_mut(&id).unwrap().raft.take_effects();

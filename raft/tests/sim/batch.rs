@@ -10,7 +10,7 @@ use super::counters::Counters;
 use super::invariants::{CheckResult, Violation};
 use super::world::{SimOptions, World};
 
-/// Parameters of a batch of runs.
+/// Parameters of a batch of simulation runs.
 pub(crate) struct Batch {
     pub(crate) first: u64,
     pub(crate) seeds: u64,
@@ -32,7 +32,8 @@ pub(crate) fn env_number(name: &str) -> Option<u64> {
     )
 }
 
-/// Runs one seed through both phases. A panic of the core or the simulator is a failure like any other.
+/// Runs one seed through the fault injection and recovery phases. A panic of the Raft core or the simulator is a
+/// failure like any other.
 pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> SeedOutcome {
     let mut counters = Counters::default();
     let run = AssertUnwindSafe(|| {
@@ -53,7 +54,7 @@ pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> SeedOutcome {
 }
 
 impl World {
-    /// Injects faults for `steps` steps, then runs the healing phase.
+    /// Injects faults for `steps` steps, then runs the fault-free recovery phase.
     fn run(&mut self, steps: u64) -> CheckResult {
         while self.counters.steps < steps {
             self.process_next_event()?;
@@ -62,7 +63,7 @@ impl World {
     }
 }
 
-/// Results of a batch.
+/// Results of a batch of simulation runs.
 struct BatchSummary {
     counters: Counters,
     seeds: u64,
@@ -125,7 +126,7 @@ fn run(batch: &Batch, wish: SimOptions) -> BatchSummary {
     summary.into_inner().expect("all threads have ended")
 }
 
-/// Runs a batch that must pass, and prints its statistics.
+/// Runs a batch of simulations that must pass, and prints its statistics.
 pub(crate) fn assert_batch_passes(name: &str, batch: &Batch) {
     let start = Instant::now();
     let summary = run(batch, SimOptions::default());
@@ -164,9 +165,9 @@ pub(crate) fn assert_batch_passes(name: &str, batch: &Batch) {
     );
 }
 
-/// Runs a batch with an injected bug, and asserts that it fails.
+/// Runs a batch of simulations with an injected bug, and asserts that it fails.
 pub(crate) fn assert_bug_detected(name: &str, wish: SimOptions, seeds: u64, steps: u64) {
-    // Panics of the core are expected here, so suppress their output.
+    // Panics of the Raft core are expected here, so suppress their output.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let summary = run(

@@ -2,7 +2,7 @@
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {
-        /// Counters of one run, or their sums for a batch.
+        /// Event counts of one simulation run, or their sums over many runs.
         #[derive(Clone, Debug, Default)]
         pub(crate) struct Counters {
             $($(#[$doc])* pub(crate) $name: u64,)+
@@ -49,7 +49,7 @@ counters! {
     changes_committed,
     /// Nodes that detected corruption on their disk.
     suspicions_raised,
-    /// Suspect states (possible data loss) cleared by a leader.
+    /// Nodes with possible data loss that a leader confirmed as caught up.
     suspicions_cleared,
     /// Processes killed.
     kills,
@@ -69,13 +69,13 @@ counters! {
     rots,
     /// Logs that lost acknowledged entries without leaving evidence on the disk.
     logs_shortened,
-    /// Shortened logs that the node detected when the leader sent its last acknowledged entry.
+    /// Silent log truncations that a node detected from the last acknowledged entry in a heartbeat.
     losses_noticed,
     /// Data directories that were replaced by an older copy.
     folders_put_back,
     /// Disks that were wiped.
     wipes,
-    /// Wiped nodes added again under a new incarnation.
+    /// Wiped nodes added again under a new incarnation (data directory ID).
     rejoins,
     /// Network partitions, including one-way partitions.
     partitions,

@@ -1,4 +1,4 @@
-//! The simulated disk of a node: log, mark (the recorded vote and fsync position), snapshots and state
+//! The simulated disk of a node: log, log checkpoint (the recorded vote and fsync position), snapshots and state
 //! tables. It follows the durability and recovery rules of the `storage` crate.
 //!
 //! Write requests wait in a queue, several are merged into one write, and the write is synced some time
@@ -128,7 +128,7 @@ struct InflightWrite {
     fails: bool,
 }
 
-/// Result of a completed sync, which the simulation reports to the oracle.
+/// Result of a completed sync, which the simulation reports to the invariant checker.
 pub(crate) enum SyncCompletion {
     /// These write requests are now durable, in order.
     Done(Vec<Persist>),
@@ -168,7 +168,7 @@ pub(crate) struct Disk {
     pub(crate) poisoned: bool,
     /// Contents of stable storage, if it lags behind the page cache after a failed sync.
     stable_storage: Option<Box<StableStorage>>,
-    /// Whether the journal scan at startup will find a gap in the log.
+    /// Whether the WAL scan at startup will find a gap in the log.
     scanned_damage: bool,
     /// Whether corruption was injected, so that the node is right to suspect data loss.
     pub(crate) damaged: bool,
@@ -180,8 +180,8 @@ pub(crate) struct Disk {
     /// The previous snapshot, kept until the newest one is synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
-    /// Whether a suspect node that loses more data renews its suspect state with the current boot number (restart
-    /// counter). Without this, the leader has to distrust a suspect node after every restart.
+    /// Whether a node already flagged for possible data loss records its current restart counter when it loses more.
+    /// Without this, the leader has to distrust a flagged node after every restart.
     pub(crate) renews_suspicion: bool,
 }
 
@@ -190,7 +190,7 @@ struct StableStorage {
     log: Log,
     hard_state: HardState,
     base_configuration: Arc<Configuration>,
-    /// Later writes were synced after the lost one, so the scanner finds valid batches after a hole.
+    /// Later writes were synced after the lost one, so the WAL scan at startup finds valid batches after a hole.
     later_writes: bool,
 }
 
@@ -523,7 +523,7 @@ impl Disk {
         let in_flight = self.inflight_write.is_some() || !self.queue.is_empty();
         let mut between = false;
         if let Some(flight) = self.inflight_write.take() {
-            // Either the batch reached the disk completely, or the scanner drops it completely.
+            // Either the batch reached the disk completely, or the WAL scan at startup drops it completely.
             if !flight.fails && rng.one_in(2) {
                 self.write_log(flight.count);
                 between = rng.one_in(2);
@@ -580,9 +580,9 @@ impl Disk {
         }
     }
 
-    /// Destroys part of the log. If `seen`, the scanner detects the gap. Otherwise the log is cleanly truncated below
-    /// the recorded fsync position, so that only this position reveals the loss (a loss above it is undetectable, which
-    /// is a known limitation).
+    /// Destroys part of the log. If `seen`, the WAL scan at startup detects the gap. Otherwise the log is cleanly
+    /// truncated below the recorded fsync position, so that only this position reveals the loss (a loss above it is
+    /// undetectable, which is a known limitation).
     pub(crate) fn inject_bit_rot(&mut self, rng: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
@@ -640,7 +640,7 @@ impl Disk {
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
-    /// Returns whether the disk has lost data, so that the node is right to be suspect.
+    /// Returns whether the disk has lost data, so that the node is right to report data loss.
     pub(crate) fn has_lost_data(&self) -> bool {
         self.damaged || self.last_before_loss.is_some()
     }
@@ -671,7 +671,7 @@ impl Disk {
         let newly_suspect = self.update_suspicion();
         self.reset_log_to_applied();
         if self.bug != Some(SimBug::CacheTrusted) {
-            // The data is rewritten and synced before the node responds to any message.
+            // Log data that is only in the page cache is rewritten and synced before the node responds to any message.
             self.stable_storage = None;
             self.mark.synced = self.log.last().id;
             self.mark.hard_state = self.hard_state;
@@ -763,8 +763,7 @@ impl Disk {
         assert!(self.install_snapshot(&meta));
     }
 
-    /// Updates the suspect state (possible data loss) at startup. Returns whether the node has just become
-    /// suspect.
+    /// Updates the data loss flag at startup. Returns whether the node has just become suspect.
     fn update_suspicion(&mut self) -> bool {
         let mark = self.mark.synced;
         let held = mark.index < self.log.base.id.index || self.contains_entry(mark);

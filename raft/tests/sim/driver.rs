@@ -1,4 +1,4 @@
-//! Executes the effects of a core like the real runtime, and checks each of them.
+//! Executes the I/O that a Raft core requests, like the real runtime, and checks each request.
 
 use raft::{
     Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, LoadRequest, Message, NodeId, Persist,
@@ -18,7 +18,7 @@ use super::state_machine::ApplyOutcome;
 use super::world::{SimEvent, World};
 
 impl World {
-    /// Passes an input to the core and executes the resulting effects.
+    /// Passes an input to the Raft core and executes the resulting effects.
     pub(crate) fn step(&mut self, at: usize, input: Input) -> CheckResult {
         match &mut self.nodes[at].process {
             Some(process) => process.raft.step(input),
@@ -27,9 +27,9 @@ impl World {
         self.drain_effects(at)
     }
 
-    /// Executes effects until there are none left. If the simulation is configured to apply entries
-    /// immediately, they are applied here in a loop, because a backlog can have thousands of entries and the
-    /// core may emit them one by one.
+    /// Executes effects until there are none left. If the simulation is configured to apply entries immediately, they
+    /// are applied here in a loop, because a backlog can have thousands of entries and the Raft core may emit them one
+    /// by one.
     pub(crate) fn drain_effects(&mut self, at: usize) -> CheckResult {
         loop {
             let Some(process) = &mut self.nodes[at].process else {
@@ -65,7 +65,7 @@ impl World {
             role,
             configuration,
         } = effects;
-        // Handle the role change first, because entries in the same effects were appended in the new role.
+        // Handle the role change first, because entries in the same `Effects` were appended in the new role.
         if let Some(change) = role {
             self.record_role_change(at, change)?;
         }
@@ -313,7 +313,7 @@ impl World {
             }
         }
         self.maybe_sync(at);
-        // Report completions either individually or together. The core must handle both.
+        // Report completions either individually or together. The Raft core must handle both.
         let together = self.rng.one_in(2);
         let newest = persists.last().expect("a sync of something").token;
         for persist in persists {
@@ -578,7 +578,7 @@ impl World {
         self.step(at, Input::Installed(meta))
     }
 
-    /// Reports the free disk space to the core, like the real space monitor.
+    /// Reports the free disk space to the Raft core, like the real space monitor.
     pub(crate) fn set_disk_space(&mut self, at: usize, space: DiskSpaceLevel) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());

@@ -127,7 +127,7 @@ impl World {
     }
 
     /// Removes acknowledged entries from the log without leaving evidence on the disk. The node votes based on the
-    /// remaining log, so no core can tolerate this unless a majority of the other nodes has all entries.
+    /// remaining log, so no Raft implementation can tolerate this unless a majority of the other nodes has all entries.
     pub(crate) fn truncate_log_undetectably(&mut self, at: usize) -> CheckResult {
         let last = self.nodes[at].disk.log.last().id;
         let holds = |disk: &Disk| {
@@ -202,7 +202,7 @@ impl World {
         Ok(())
     }
 
-    /// [`SimBug::FoundsTwice`]: `AUTO_INIT` on an empty disk next to a running cluster.
+    /// Injects [`SimBug::FoundsTwice`]: a wiped node bootstraps a second cluster next to the running one.
     fn bootstrap_again(&mut self, at: usize) {
         let member = self.nodes[at].member();
         let founding = raft::Configuration {

@@ -1,7 +1,6 @@
-//! The healing phase, without faults. Within a bounded time there must be a leader, every member must have
-//! caught up, no node may still be suspected of data loss, wiped nodes must be members again, and one write
-//! and one read of every key must succeed. Then all replicas must be equal and contain every acknowledged
-//! write.
+//! The recovery phase, without faults. Within a bounded time there must be a leader, every member must have caught up,
+//! no node may still be suspected of data loss, wiped nodes must be members again, and one write and one read of every
+//! key must succeed. Then all replicas must be equal and contain every acknowledged write.
 
 use bytes::Bytes;
 use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
@@ -12,18 +11,18 @@ use super::plan::MICROS_PER_MS;
 use super::state_machine::KEYS_MAX;
 use super::world::World;
 
-/// Timeout of the healing phase, in virtual time. Elections take at most a few seconds with the longest timeouts of any
-/// plan; the rest is for removing and adding members one by one.
+/// Timeout of the fault-free recovery phase, in virtual time. Elections take at most a few seconds with the longest
+/// timeouts of any seed; the rest is for removing and adding members one by one.
 const HEAL_TIMEOUT_US: u64 = 120_000 * MICROS_PER_MS;
 
 /// Interval at which the simulated operator checks the cluster.
 const OPERATOR_POLL_INTERVAL_US: u64 = 50 * MICROS_PER_MS;
 
 impl World {
-    /// Runs the healing phase.
+    /// Runs the fault-free recovery phase.
     pub(crate) fn heal(&mut self) -> CheckResult {
         self.end_faults()?;
-        // Reduce the client load, so that the writes below can complete.
+        // Reduce the client load, so that the final verification writes can complete.
         self.plan.client_every_us = 5 * MICROS_PER_MS;
         // The log writer must merge all queued writes, or a slow simulated disk never catches up.
         self.plan.fold_max = usize::MAX;
@@ -72,8 +71,8 @@ impl World {
         Ok(())
     }
 
-    /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No core can
-    /// repair that, but every node that has the entry must keep it and report the conflict.
+    /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No Raft
+    /// implementation can repair that, but every node that has the entry must keep it and report the conflict.
     fn check_conflicts(&mut self) -> CheckResult {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else {
@@ -218,7 +217,7 @@ impl World {
     }
 
     /// Returns whether there is a leader, the membership is not joint, and all members are running, caught up and not
-    /// suspect.
+    /// suspected of data loss.
     fn is_cluster_settled(&mut self) -> Result<bool, Violation> {
         let Some(leader) = self.leader() else {
             return Ok(false);

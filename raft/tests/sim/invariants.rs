@@ -41,7 +41,8 @@ impl Violation {
 /// Result of a check: success, or the first violation.
 pub(crate) type CheckResult = Result<(), Violation>;
 
-/// Small integer ID of one incarnation of a member, so that a set of members fits into a `u64` bit set.
+/// Small integer ID of one incarnation (data directory ID) of a member, so that a set of members fits into a `u64` bit
+/// set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MemberUid(pub(crate) u8);
 
@@ -56,7 +57,7 @@ impl MemberUid {
 pub(crate) struct MemberRegistry(Vec<(NodeId, Incarnation)>);
 
 impl MemberRegistry {
-    /// Returns the number of a member, which is assigned on the first call.
+    /// Returns the integer ID of a member, which is assigned on the first call.
     pub(crate) fn uid(&mut self, id: NodeId, incarnation: Incarnation) -> MemberUid {
         let known = self.0.iter().position(|entry| *entry == (id, incarnation));
         let at = known.unwrap_or_else(|| {
@@ -82,8 +83,8 @@ impl MemberRegistry {
     }
 }
 
-/// Returns whether `holds` is true for a majority of the voters (of both voter sets in a joint configuration; thesis
-/// §4.3). Deliberately naive.
+/// Returns whether `holds` is true for a majority of the voters (of both voter sets in a joint configuration; Raft
+/// thesis §4.3). Deliberately naive.
 pub(crate) fn is_quorum(configuration: &Configuration, mut holds: impl FnMut(&Member) -> bool) -> bool {
     let mut majority = |voters: &std::collections::BTreeSet<NodeId>| {
         let count = voters

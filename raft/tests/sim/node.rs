@@ -36,7 +36,7 @@ pub(crate) struct Node {
     pub(crate) generation: u64,
     /// A restart is scheduled.
     pub(crate) starting: bool,
-    /// Nothing reaches the process before this time.
+    /// The process is paused and receives no events until this time.
     pub(crate) paused_until: u64,
     /// Until this time, syncs take twenty times as long.
     pub(crate) slow_until: u64,
@@ -62,12 +62,12 @@ pub(crate) struct Process {
     pub(crate) transfer_term: Option<Term>,
     /// Commit index when the node became the leader; `None` once its first commit was checked.
     pub(crate) commit_at_election: Option<Index>,
-    /// Applied index at the last compaction request to the core.
+    /// Applied index at the last compaction request to the Raft core.
     pub(crate) compacted: u64,
     pub(crate) proposer: Proposer,
     pub(crate) reads: Vec<PendingRead>,
     pub(crate) next_read: u64,
-    /// The most recently seen incarnation of each node ID.
+    /// The most recently seen incarnation (data directory ID) of each node ID.
     pub(crate) seen_incarnations: [Option<Incarnation>; NODES_MAX + 1],
 }
 
@@ -80,15 +80,15 @@ pub(crate) struct PendingRead {
     pub(crate) index: Option<Index>,
 }
 
-/// State of a proposer's session.
+/// State of the session that deduplicates a node's writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionState {
-    /// Not open yet; the open request was sent at this time.
+    /// The session is not open yet; the open request was sent at this time.
     Opening {
         requested_us: Option<u64>,
     },
     Open,
-    /// Closed by another node. No more writes are possible until this node restarts.
+    /// The session was closed by another node. No more writes are possible until this node restarts.
     Closed,
 }
 
@@ -123,7 +123,7 @@ impl Proposer {
         }
     }
 
-    /// The proposal that opens the session.
+    /// The proposal that opens this node's deduplication session.
     pub(crate) fn open_session_proposal(&self) -> Proposal {
         let payload = Command::Open(OpId {
             counter: 0,
@@ -137,7 +137,7 @@ impl Proposer {
         }
     }
 
-    /// Creates the proposal for a new write, unless the window is full.
+    /// Creates the proposal for a new write, unless the session's window of pending writes is full.
     pub(crate) fn write_proposal(&mut self, stamp: u64, key: u8, bytes: usize, now: u64) -> Option<Proposal> {
         let first = self.pending.keys().next().copied().unwrap_or(self.next.counter);
         if self.next.counter >= first + SESSION_WINDOW_SIZE {
@@ -201,8 +201,9 @@ impl Node {
             .is_some_and(|process| process.role == RoleKind::Leader)
     }
 
-    /// The incarnations of `to` that may receive a message: the one in the membership, and the most recently seen one.
-    /// (A lagging node may know only an earlier incarnation of its leader, but its responses must still be delivered.)
+    /// The incarnations (data directory IDs) of `to` that may receive a message: the one in the membership, and the
+    /// most recently seen one. (A lagging node may know only an earlier incarnation of its leader, but its responses
+    /// must still be delivered.)
     pub(crate) fn recipient_incarnations(&self, to: NodeId) -> [Option<Incarnation>; 2] {
         let Some(process) = &self.process else {
             return [None; 2];

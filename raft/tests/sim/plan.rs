@@ -57,10 +57,10 @@ pub(crate) struct SimParameters {
     pub(crate) fifo: bool,
     pub(crate) drop_ppm: u32,
     pub(crate) duplicate_ppm: u32,
-    /// Whether a node that is already suspected of data loss renews that state when it loses more data.
+    /// Whether a node that is already suspected of data loss records each additional loss as a new one.
     pub(crate) renews_suspicion: bool,
-    /// Whether the transport rejects a peer with an unexpected incarnation. Otherwise the core alone must
-    /// distinguish incarnations.
+    /// Whether the transport rejects a peer with an unexpected incarnation (data directory ID). Otherwise the Raft core
+    /// alone must distinguish incarnations.
     pub(crate) handshake: bool,
     /// Whether messages omit the fields that version 0.1 does not support.
     pub(crate) uses_v0_1_messages: bool,

@@ -11,8 +11,8 @@ use raft::{Checksum, Configuration, Entry, EntryId, EntryKind, LogBase};
 
 use super::bug::SimBug;
 
-/// Number of results kept per session. The proposer uses the same window, so a pending operation is never below the
-/// watermark.
+/// Number of results that a session keeps for deduplication. The proposer uses the same window, so a pending operation
+/// never falls out of it.
 pub(crate) const SESSION_WINDOW_SIZE: u64 = 16;
 
 /// Maximum number of keys.
@@ -34,8 +34,8 @@ pub(crate) enum Command {
     /// Opens the session for this incarnation and boot number (restart counter), and closes an earlier session of that
     /// node.
     Open(OpId),
-    /// Writes a key. The state machine identifies the write by `op`. The oracle uses `stamp`, which is unique even if
-    /// the runtime assigns operation IDs incorrectly.
+    /// Writes a key. The state machine identifies the write by `op`. The invariant checker uses `stamp`, which is
+    /// unique even if the runtime assigns operation IDs incorrectly.
     Put { op: OpId, stamp: u64, key: u8 },
 }
 
@@ -102,7 +102,7 @@ pub(crate) enum ApplyOutcome {
     },
     /// The operation had already been applied.
     Duplicate(OpId),
-    /// The operation is below the watermark or belongs to a closed session, and is not applied.
+    /// The operation is older than the deduplication window or belongs to a closed session, and is not applied.
     Unknown(OpId),
 }
 
@@ -112,9 +112,9 @@ struct Session {
     boot: u64,
     /// Set when the member is removed. The row is kept, so that a delayed operation finds the session closed.
     closed: bool,
-    /// Watermark: operations with a lower counter are no longer applied.
+    /// Start of the deduplication window: operations with a lower counter are no longer applied.
     low: u64,
-    /// Bit i: the counter `low + i` was applied.
+    /// Bit i is set if the operation with sequence number `low + i` was applied.
     seen: u64,
 }
 
@@ -290,7 +290,7 @@ impl StateMachine {
     }
 }
 
-/// Decodes the membership in an entry. The core encoded it, so decoding cannot fail.
+/// Decodes the membership in an entry. The Raft core encoded it, so decoding cannot fail.
 pub(crate) fn decode_configuration(payload: &[u8]) -> Configuration {
     Configuration::decode(payload).expect("a configuration entry holds a configuration")
 }

@@ -16,7 +16,7 @@ const WRITE_RETRY_TIMEOUT_US: u64 = 150 * MICROS_PER_MS;
 /// Maximum number of pending reads per node. More would only slow down the run.
 const PENDING_READS_MAX: usize = 64;
 
-/// Proposal ID of membership changes and transfers. It belongs to no process generation.
+/// Proposal ID of membership changes and transfers. It never collides with the ID of a client write.
 const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
 
 impl World {
@@ -103,7 +103,7 @@ impl World {
         self.step(at, Input::Propose(proposals))
     }
 
-    /// Handles a proposal that the core has appended or rejected.
+    /// Handles a proposal that the Raft core has appended or rejected.
     pub(crate) fn on_proposal_outcome(&mut self, at: usize, outcome: ProposalOutcome) -> CheckResult {
         if outcome.result.is_ok() {
             return Ok(());
@@ -237,7 +237,7 @@ impl World {
         self.step(at, Input::ReadIndex(ids))
     }
 
-    /// Handles the core's response to a read index request.
+    /// Handles the Raft core's response to a read index request.
     pub(crate) fn on_read_outcome(&mut self, at: usize, outcome: ReadOutcome) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());

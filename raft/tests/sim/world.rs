@@ -1,4 +1,4 @@
-//! A cluster in virtual time: a queue of events, the nodes, the network between them, and the oracle.
+//! A cluster in virtual time: a queue of events, the nodes, the network between them, and the invariant checker.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -21,7 +21,7 @@ use super::plan::{MICROS_PER_MS, NODES_MAX, SimParameters};
 use super::rng::SeededRng;
 use super::state_machine::{KEYS_MAX, OpId};
 
-/// A scheduled event. Events of a process carry its generation (`life`).
+/// A scheduled event. Events of a process carry its generation, which changes at every restart.
 #[derive(Clone, Debug)]
 pub(crate) enum SimEvent {
     Tick {
@@ -95,10 +95,10 @@ impl Ord for ScheduledEvent {
     }
 }
 
-/// The bug injected into the core.
+/// The bug injected into the Raft core.
 #[cfg(feature = "seeded-bugs")]
 pub(crate) type CoreBug = raft::Bug;
-/// Without the feature `seeded-bugs`, no bug can be injected into the core.
+/// Without the feature `seeded-bugs`, no bug can be injected into the Raft core.
 #[cfg(not(feature = "seeded-bugs"))]
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CoreBug {}
@@ -137,9 +137,9 @@ pub(crate) struct World {
     pub(crate) rejoined: std::collections::BTreeSet<u64>,
     /// Clients have stopped, so that the cluster can settle.
     pub(crate) quiet: bool,
-    /// Version of each key to be reached while healing.
+    /// Version of each key that writes must reach after the faults have ended.
     pub(crate) heal_goal: Option<[u64; KEYS_MAX]>,
-    /// Number of reads served before the reads of the healing phase started.
+    /// Number of reads served before the reads of the fault-free recovery phase started.
     pub(crate) heal_reads: Option<u64>,
 }
 

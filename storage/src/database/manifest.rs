@@ -105,7 +105,7 @@ pub(super) fn parse_manifest_number(path: &Path) -> Option<u64> {
     dir::parse_canonical_number(path.file_name()?.to_str()?.strip_prefix('v')?)
 }
 
-/// A table that a manifest lists.
+/// An SST file that a manifest lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TableFile {
     pub(crate) path: PathBuf,

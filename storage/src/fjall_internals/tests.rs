@@ -42,7 +42,7 @@ fn read_value(tree: &Tree, key: &str) -> Option<String> {
 fn no_flush_without_worker_and_recovered_memtables_are_counted() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    // More flush requests than fit into the worker's queue.
+    // Cause more flush requests than fit into the worker's queue.
     for number in 0..1_500 {
         tree.keyspace.insert(number.to_string(), [7; 100]).unwrap();
     }
@@ -84,7 +84,7 @@ fn ingestion_flushes_and_overrides_memtable() {
 }
 
 #[test]
-fn ingestion_creates_run_with_higher_number_and_timestamp() {
+fn ingestion_creates_sst_with_higher_id_and_timestamp() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     let started = SystemTime::now() - Duration::from_secs(1);
@@ -101,7 +101,7 @@ fn ingestion_creates_run_with_higher_number_and_timestamp() {
 }
 
 #[test]
-fn full_merge_leaves_live_rows_in_last_level() {
+fn full_compaction_leaves_live_rows_in_last_level() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     let large = "x".repeat(100_000);
@@ -119,7 +119,7 @@ fn full_merge_leaves_live_rows_in_last_level() {
 }
 
 #[test]
-fn failed_merge_keeps_old_tables_and_can_be_retried() {
+fn failed_compaction_keeps_old_tables_and_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     store_run(&tree, &[("a", "1")]);
@@ -143,7 +143,7 @@ fn failed_merge_keeps_old_tables_and_can_be_retried() {
 }
 
 #[test]
-fn leveled_strategy_merges_runs_at_threshold() {
+fn leveled_strategy_compacts_runs_at_threshold() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     store_run(&tree, &[("a", "1")]);

@@ -7,7 +7,7 @@ use crate::codec;
 use crate::error::StorageError;
 use crate::membership::Memberships;
 
-/// Number of log bytes between two recorded size samples.
+/// Number of log bytes between two samples of the cumulative log size.
 const SIZE_STEP_BYTES: u64 = 512 << 10;
 
 /// Result of reading the log and verifying its checksum chain.
@@ -43,7 +43,7 @@ impl LogScan {
         }
     }
 
-    /// The sizes for [`raft::RecoveredState::sizes`].
+    /// Samples of the cumulative log size, for [`raft::RecoveredState::sizes`].
     pub(crate) fn sizes(&self) -> Vec<(Index, u64)> {
         let earlier = self
             .sizes
@@ -62,7 +62,7 @@ impl LogScan {
         }
         let (entry, length) = codec::decode(value).map_err(|error| format!("entry {key}: {error}"))?;
         if entry.id.index != expected || length != value.len() {
-            return Err(format!("entry {key} contains the data of another entry"));
+            return Err(format!("the log record stored at index {key} contains a different entry"));
         }
         if entry.previous != self.last.checksum || entry.id.term < self.last.id.term {
             return Err(format!(

@@ -39,13 +39,13 @@ fn memtables_are_bounded_while_flushes_stall() {
     assert!(sealed_max <= SEALED_MEMTABLES_MAX + 1, "{sealed_max} memtables");
 }
 
-/// The hard state keyspace gets a record with every batch, so no journal can be deleted before its memtable
+/// The hard state keyspace gets a record with every batch, so no fjall journal file can be deleted before its memtable
 /// is flushed as well.
 #[test]
 fn idle_flush_frees_memtables_and_sealed_journals() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
-    // The first flush after 64 MB seals a journal.
+    // The first flush after 64 MB seals a fjall journal file.
     write_and_measure_memtables(&wal, 80);
     while wal.read(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
         wal.check_not_poisoned().unwrap();
@@ -162,7 +162,7 @@ fn open(dir: &Path) -> Wal {
 }
 
 /// Entries are appended, truncated at the end, and compacted at the front. Each time the log is reopened, including
-/// data that is only in its journals, it contains exactly the expected entries.
+/// data that is only in its fjall journal files, it contains exactly the expected entries.
 #[test]
 fn reopened_log_keeps_all_uncompacted_entries() {
     for seed in 0..4 {

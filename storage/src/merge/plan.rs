@@ -1,46 +1,46 @@
-//! Chooses the next merge (LSM compaction) of the state tables.
+//! Chooses the next LSM compaction of the state tables.
 
 use std::time::{Duration, SystemTime};
 
 use crate::fjall_internals::Levels;
 
-/// Number of sorted runs that triggers a merge. A config history lookup must search every run.
+/// Number of sorted runs that triggers a compaction. A config history lookup must search every run.
 const MERGE_TRIGGER_RUNS: usize = 32;
 
-/// Number of sorted runs at which fjall's leveled strategy starts merging. It also sets the size of the first
-/// level: 64 MiB per run.
+/// Number of sorted runs at which fjall's leveled strategy starts compacting. It also sets the size of the first level:
+/// 64 MiB per run.
 pub(super) const LEVELED_TRIGGER_RUNS: u8 = 12;
 
-/// Total size of the sorted runs that triggers a merge. Each merge also rewrites older rows, so frequent
-/// merges cost more CPU.
+/// Total size of the sorted runs that triggers a compaction. Each compaction also rewrites older rows, so frequent
+/// compactions cost more CPU.
 const MERGE_TRIGGER_BYTES: u64 = 256 << 20;
 
-/// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds.
-/// A scan keeps one block of each run in memory, and a block is as large as its largest row.
+/// If space or memory is tight, runs are compacted once they are as large as the rest of the tables, within these
+/// bounds. A scan keeps one block of each run in memory, and a block is as large as its largest row.
 const CONSTRAINED_MERGE_BYTES_MIN: u64 = 64 << 20;
 const CONSTRAINED_MERGE_BYTES_MAX: u64 = 192 << 20;
 
-/// Disk space counts as tight if less than this remains beyond what the next merge needs.
+/// Disk space counts as tight if less than this remains beyond what the next compaction needs.
 pub(super) const MERGE_HEADROOM_BYTES: u64 = 4 * MERGE_TRIGGER_BYTES;
 
-/// Memory use of a scan above which memory counts as tight. An idle node then merges its runs.
+/// Memory that a range scan may need before an idle node compacts its sorted runs to reduce it.
 pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
 
-/// Maximum total table size for a full merge under load. Flushes wait for a merge, so it must be short.
+/// Maximum total table size for a full compaction under load. Flushes wait for a compaction, so it must be short.
 const FULL_MERGE_UNDER_LOAD_BYTES_MAX: u64 = 1 << 30;
 
-/// Minimum size of deleted and overwritten rows that justifies a merge.
+/// Minimum size of deleted and overwritten rows that justifies a compaction.
 pub(crate) const GARBAGE_BYTES_MIN: u64 = 4 << 20;
 
-/// An idle node runs a full merge when a table has been unmerged for this long per GiB of the tables.
+/// An idle node runs a full compaction once an SST file has been uncompacted for this long per GiB of state.
 const UNMERGED_AGE_MAX: Duration = Duration::from_secs(12 * 3_600);
 
-/// A merge strategy.
+/// A compaction strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MergePlan {
-    /// Merge all tables into the last level. Only this is guaranteed to free the space of deleted rows.
+    /// Compact all tables into the last level. Only this is guaranteed to free the space of deleted rows.
     All,
-    /// Use fjall's leveled compaction, which merges the sorted runs into the first level that has tables.
+    /// Use fjall's leveled compaction, which compacts the sorted runs into the first level that has tables.
     Leveled,
 }
 
@@ -53,7 +53,7 @@ impl Levels {
         self.unmerged_since.is_none()
     }
 
-    /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and
+    /// The compaction that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and
     /// overwritten rows, or `None` under load, when new garbage would accumulate immediately.
     pub(super) fn plan_merge(
         &self,
@@ -63,7 +63,7 @@ impl Levels {
     ) -> Option<MergePlan> {
         let (all, waited) = (self.total_bytes(), now.duration_since(self.unmerged_since?));
         let timeout = UNMERGED_AGE_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
-        // A time far in the future comes from a wrong clock, which must not postpone the merge.
+        // A time far in the future comes from a wrong clock, which must not postpone the compaction.
         let is_old = waited.unwrap_or_else(|ahead| ahead.duration()) >= timeout;
         if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
             return Some(MergePlan::All);
@@ -75,14 +75,14 @@ impl Levels {
         (self.runs >= MERGE_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.default_merge_plan())
     }
 
-    /// Whether a short merge would substantially reduce the memory use of scans. `largest_bytes` sums the
-    /// largest row of each run.
+    /// Whether a short compaction would substantially reduce the memory use of scans. `largest_bytes` sums the largest
+    /// row of each run.
     pub(super) fn has_large_rows(&self, largest_bytes: u64) -> bool {
         largest_bytes >= SCAN_BYTES_MAX && self.default_merge_plan() == MergePlan::All
     }
 
-    /// The strategy used when the sorted runs reach a merge threshold. Disk space must be reserved for this
-    /// merge.
+    /// The strategy used when the sorted runs reach a compaction threshold. Disk space must be reserved for this
+    /// compaction.
     pub(super) fn default_merge_plan(&self) -> MergePlan {
         match self.total_bytes() <= FULL_MERGE_UNDER_LOAD_BYTES_MAX {
             true => MergePlan::All,
@@ -90,7 +90,7 @@ impl Levels {
         }
     }
 
-    /// Maximum size that this merge writes.
+    /// Maximum size that this compaction writes.
     pub(super) fn merge_output_bytes_max(&self, plan: MergePlan) -> u64 {
         let first_level = self.level_bytes.iter().find(|bytes| **bytes > 0);
         match plan {
@@ -99,7 +99,7 @@ impl Levels {
         }
     }
 
-    /// Whether merging is so far behind that the next flush must wait. In that case, either merge strategy
+    /// Whether compaction is so far behind that the next flush must wait. In that case, either compaction strategy
     /// makes progress.
     pub(crate) fn is_merge_overdue(&self) -> bool {
         let is_too_large = self.run_bytes >= 2 * CONSTRAINED_MERGE_BYTES_MAX
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn merge_is_triggered_by_run_count_and_size() {
+    fn compaction_is_triggered_by_run_count_and_size() {
         assert_eq!(
             levels(31, 250, 500).plan_merge(None, false, TABLE_WRITE_TIME),
             None
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn idle_node_merges_on_garbage_or_age() {
+    fn idle_node_compacts_on_garbage_or_age() {
         assert_eq!(
             levels(1, 1, 3_000).plan_merge(Some(900 * MIB), false, TABLE_WRITE_TIME),
             None

@@ -22,11 +22,11 @@ use crate::table::Tables;
 /// Size of the batches in which a log is copied.
 const COPY_BATCH_BYTES: usize = 4 << 20;
 
-/// The log found in the data directory, and the planned changes.
+/// The log found in the data directory, and the repairs planned for it.
 pub(super) struct RecoveredLog {
     pub(super) wal: Wal,
     pub(super) hard: HardStateRecord,
-    /// The compaction point of the log after the planned changes.
+    /// The compaction point of the log after the planned startup repairs.
     pub(super) base: CompactionRecord,
     pub(super) chain: LogScan,
     /// Whether all entries are discarded and the log is reset to start after `base`.
@@ -36,7 +36,7 @@ pub(super) struct RecoveredLog {
 }
 
 impl RecoveredLog {
-    /// The last entry after the planned changes.
+    /// The last log entry after the planned startup repairs.
     pub(super) fn last(&self) -> LogBase {
         if self.restart {
             self.base.base
@@ -115,7 +115,8 @@ impl OpenContext {
         Ok(chain)
     }
 
-    /// Opens the database, with a worker if there is space for the tables that the worker will flush from the journals.
+    /// Opens the database, with a background flush worker if there is space for the tables that the worker will flush
+    /// from the fjall journal files.
     fn open_wal(&self, dir: &Path) -> Result<Wal, StorageError> {
         let mut bytes = 0;
         for (_, path) in journal::list_journals(dir)? {
@@ -141,7 +142,7 @@ impl OpenContext {
             self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
-            // A crash can corrupt the log or the file `mark`, but not both. So a crash alone cannot explain
+            // A crash can corrupt the log or the log checkpoint file, but not both. So a crash alone cannot explain
             // this corruption.
             self.mark_suspect(
                 "a record in the log checkpoint file (`mark`) and the end of the log are both unreadable"
@@ -186,7 +187,7 @@ impl OpenContext {
     }
 
     fn replace_log(&mut self, reason: String) -> Result<RecoveredLog, OpenError> {
-        let text = format!("the log is unusable: {reason}");
+        let text = format!("the Raft log is unusable: {reason}");
         self.fail_if_corrupt_only_voter(&text)?;
         self.mark_suspect(text)?;
         let path = self.data_dir.paths.wal();

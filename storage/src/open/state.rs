@@ -49,7 +49,7 @@ impl OpenContext {
         }) {
             Ok(Some(tables)) => Ok(Ok(tables)),
             Ok(None) => Ok(Err("the applied index record is corrupt".to_owned())),
-            Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} marker is corrupt"))),
+            Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} record in the state tables is corrupt"))),
             Err(error) if error.is_os_error() => Err(error.into()),
             Err(error) => match survey.verify()?.join("; ") {
                 damage if damage.is_empty() => Err(error.into()),
@@ -132,7 +132,7 @@ impl OpenContext {
         Ok((meets && file.is_intact()?).then_some(file))
     }
 
-    /// Completes an installation that was interrupted by a crash.
+    /// Completes a snapshot installation that was interrupted by a crash.
     fn finish_install(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         let Some(point) = tables.interrupted_install_position()? else {
             return Ok(tables);

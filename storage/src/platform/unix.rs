@@ -122,7 +122,7 @@ pub(crate) fn space_probe(dir: &Path) -> SpaceProbe {
 #[cfg(target_os = "linux")]
 fn is_out_of_inodes(dir: &Path, stat: &rustix::fs::StatVfs) -> bool {
     use rustix::fs::{Mode, OFlags};
-    /// Minimum number of free inodes: more than flushes and merges use between two checks.
+    /// Minimum number of free inodes: more than flushes and compactions use between two checks.
     const FREE_INODES_MIN: u64 = 64;
     let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
     match (stat.f_files, stat.f_favail) {

@@ -19,11 +19,11 @@ use crate::snapshot::SnapshotFile;
 pub struct Inspection {
     /// Contents of the FORMAT file, if it is readable.
     pub format: Option<Format>,
-    /// Contents of the file `mark`: the node's identity, vote and last fsynced log position.
+    /// Contents of the log checkpoint file: the node's identity, vote and last fsynced log position.
     pub slots: CheckpointSlots,
-    /// Result of scanning the journals of the log.
+    /// Result of scanning the fjall journal files of the log.
     pub log: JournalRepairs,
-    /// Result of scanning the journals of the state tables.
+    /// Result of scanning the fjall journal files of the state tables.
     pub state: JournalRepairs,
     /// One message for each corrupt or missing table, manifest and snapshot.
     pub damage: Vec<String>,
@@ -35,7 +35,7 @@ pub struct Inspection {
     pub quarantined_names: Vec<String>,
     /// The quarantined logs and where each of them ends.
     pub quarantined_logs: Vec<super::QuarantinedLog>,
-    /// Highest index in the readable journals of the log. Table files are not considered.
+    /// Highest index in the readable fjall journal files of the log. Table files are not considered.
     pub journal_last: Option<Index>,
     /// The cluster members according to the file `members`.
     pub members: Vec<Member>,
@@ -130,12 +130,12 @@ impl fmt::Display for Inspection {
         match &self.slots {
             CheckpointSlots::Missing => writeln!(
                 f,
-                "mark: missing; the record of votes and acknowledgements is lost"
+                "log checkpoint (mark): missing; the record of votes and acknowledgements is lost"
             )?,
             CheckpointSlots::Lost => {
                 writeln!(
                     f,
-                    "mark: both slots unreadable; the record of votes and acknowledgements is lost"
+                    "log checkpoint (mark): both copies unreadable; the record of votes and acknowledgements is lost"
                 )?;
             }
             CheckpointSlots::Read { mark, one_bad, .. } => fmt_checkpoint(f, mark, *one_bad)?,
@@ -152,20 +152,20 @@ impl fmt::Display for Inspection {
         };
         writeln!(f, "members: {}{alone}", members.join(", "))?;
         if let Some(last) = self.journal_last {
-            writeln!(f, "log: the journals contain entries up to {last}")?;
-            // After a snapshot, the journals may have only older entries.
+            writeln!(f, "log: the last Raft log index in the WAL files is {last}")?;
+            // After a snapshot, the fjall journal files may have only older entries.
             if let CheckpointSlots::Read { mark, .. } = &self.slots
                 && last < mark.synced.id.index
                 && mark.snapshot != mark.synced.id
             {
-                writeln!(f, "log: SUSPECT: later entries were acknowledged but are missing")?;
+                writeln!(f, "log: SUSPECT: acknowledged entries are missing from the end of the Raft log")?;
             }
         }
         fmt_journal_scan(f, "log", &self.log)?;
         fmt_journal_scan(f, "state", &self.state)?;
         writeln!(
             f,
-            "files: table and snapshot checksums verified: {}",
+            "files: number of table and snapshot files checked: {}",
             self.verified
         )?;
         for damage in &self.damage {
@@ -174,8 +174,8 @@ impl fmt::Display for Inspection {
         if self.is_state_unreadable && self.is_only_voter {
             writeln!(
                 f,
-                "state: unreadable without these files; unless the next start rebuilds it from the log, accepting \
-                 the loss discards ALL configs, users and permissions: restore a backup instead"
+                "state: unreadable because of the damaged files; unless the next start rebuilds it from the log, \
+                 accepting the loss discards ALL configs, users and permissions: restore a backup instead"
             )?;
         }
         if !self.quarantined_names.is_empty() {
@@ -191,7 +191,7 @@ impl fmt::Display for Inspection {
 fn fmt_checkpoint(f: &mut fmt::Formatter<'_>, mark: &LogCheckpoint, one_bad: bool) -> fmt::Result {
     write!(
         f,
-        "mark: start count {}, term {}, synced up to entry {} of term {}",
+        "log checkpoint (mark): start count {}, term {}, synced up to entry {} of term {}",
         mark.boot, mark.term, mark.synced.id.index, mark.synced.id.term
     )?;
     if let Some(since) = mark.suspicion {
@@ -200,11 +200,11 @@ fn fmt_checkpoint(f: &mut fmt::Formatter<'_>, mark: &LogCheckpoint, one_bad: boo
             "; SUSPECT since start count {since}: acknowledged entries may be missing"
         )?;
     }
-    writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })
+    writeln!(f, "{}", if one_bad { "; one of the two checkpoint copies is unreadable" } else { "" })
 }
 
 fn fmt_journal_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairs) -> fmt::Result {
-    writeln!(f, "{name}: intact journal batches: {}", scan.batches)?;
+    writeln!(f, "{name}: intact WAL batches: {}", scan.batches)?;
     for cut in &scan.torn {
         let bytes = cut.ends_at.saturating_sub(cut.offset);
         writeln!(

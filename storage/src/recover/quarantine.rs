@@ -26,7 +26,7 @@ pub(super) const LAST_ENTRY_FILE: &str = "LAST";
 pub struct QuarantinedLog {
     /// Path of the log.
     pub path: String,
-    /// Last entry of the log. The term is 0 if the index is only known from the journals.
+    /// Last entry of the log. The term is 0 if the index is only known from the fjall journal files.
     pub last: EntryId,
 }
 
@@ -44,7 +44,7 @@ impl std::fmt::Display for QuarantinedLog {
 pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
     match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
-        // The file is optional: the last index can also be estimated from the journals.
+        // The file is optional: the last index can also be estimated from the fjall journal files.
         Err(error) if error.is_disk_full() => Ok(()),
         written => written,
     }
@@ -149,7 +149,7 @@ fn open_source_log(dir: &DataDir, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
     // Opening would create an empty database.
     if !source.join("keyspaces").is_dir() {
-        return Err("no log found at this path".to_owned());
+        return Err("no Raft log found at this path".to_owned());
     }
     let damage = DatabaseScan::with_quick_checks(source, DatabaseKind::Wal)
         .map_err(text)?

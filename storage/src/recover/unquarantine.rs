@@ -36,8 +36,8 @@ pub struct UnquarantineReport {
 /// (possible data loss) afterwards, because it may have acknowledged later entries.
 ///
 /// # Errors
-/// The directory is in use, the file `mark` with the node's identity is unreadable, or the quarantined log or state is
-/// missing or corrupt. Nothing is changed in that case.
+/// The directory is in use, the log checkpoint file with the node's identity is unreadable, or the quarantined log or
+/// state is missing or corrupt. Nothing is changed in that case.
 pub fn unquarantine(
     dir: impl AsRef<Path>,
     wanted: &[String],
@@ -64,7 +64,7 @@ pub fn unquarantine(
             ..mark
         },
     )?;
-    // Snapshots belong to the current log.
+    // The existing snapshots match the log that is being replaced, so they are quarantined with it.
     let mut present = dir::list(&paths.snapshots())?;
     present.extend(chosen.iter().map(|(_, place)| place.clone()));
     let mut moves = Vec::new();
@@ -137,7 +137,7 @@ fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(Path
         .iter()
         .find(|name| !names.contains(name) || kind_of(name).is_none())
     {
-        return Err(lacks(format!("log or state named {unknown}")));
+        return Err(lacks(format!("quarantined log or state directory named {unknown}")));
     }
     let candidates = if wanted.is_empty() { &names } else { wanted };
     let newest = |kind| {
@@ -172,8 +172,8 @@ impl fmt::Display for UnquarantineReport {
         if self.is_earlier_incarnation {
             write!(
                 f,
-                "\nthis log belongs to an earlier incarnation of the node, so the node is not a voter in it; run \
-                 `rnacos recover force-single` before you start the node"
+                "\nthe restored log predates the re-initialization of this node, so the node is not a voter in it; \
+                 run `rnacos recover force-single` before you start the node"
             )?;
         } else if self.is_suspect {
             write!(

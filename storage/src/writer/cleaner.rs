@@ -57,7 +57,7 @@ impl Cleaner {
     /// The error that terminated the thread early, if any.
     pub(super) fn failure(&mut self) -> Option<StorageError> {
         let thread = self.thread.take_if(|thread| thread.is_finished())?;
-        let panicked = |_| Some(StorageError::Panicked("the log cleaner panicked".into()));
+        let panicked = |_| Some(StorageError::Panicked("the thread that deletes compacted log files panicked".into()));
         thread.join().map_or_else(panicked, Result::err)
     }
 }
@@ -66,7 +66,7 @@ impl Drop for Cleaner {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {
-            tracing::warn!(%error, "failed to delete old log tables; they will be deleted at the next start");
+            tracing::warn!(%error, "failed to delete compacted Raft log files; they will be deleted at the next start");
         }
     }
 }

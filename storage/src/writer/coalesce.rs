@@ -1,4 +1,4 @@
-//! Reduces several writes of the core to one final operation for each key of the log.
+//! Reduces several writes of the Raft core to one final operation for each key of the log.
 
 use std::collections::VecDeque;
 
@@ -23,7 +23,7 @@ pub(super) struct CoalescedWrites {
     pub(super) hard: HardState,
     /// Memberships after the change; `None` if they stay the same.
     pub(super) memberships: Option<Memberships>,
-    /// Whether the suspect state (possible data loss) is set (`true`) or cleared (`false`); `None` if unchanged.
+    /// Whether the data loss flag is set (`true`) or cleared (`false`); `None` if unchanged.
     pub(super) is_suspect: Option<bool>,
     /// Whether the change includes more than the term and vote.
     pub(super) changes_log: bool,
@@ -103,7 +103,7 @@ impl CoalescedWrites {
     fn truncate(&mut self, from: Index, state: &WriterState) -> Result<(), StorageError> {
         assert!(
             from > self.base.id.index,
-            "truncation at {from} is below the compaction point {}",
+            "log truncation at index {from} is below the compaction point {}",
             self.base.id.index
         );
         if from > self.last.id.index {

@@ -1,8 +1,8 @@
 //! How the log writer handles a full or nearly full volume.
 //!
-//! The core accepts no entries once it has been notified that space is low. But another program can fill the volume
-//! between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer waits until
-//! the same batch fits. Meanwhile the node serves reads.
+//! The Raft core accepts no entries once it has been notified that space is low. But another program can fill the
+//! volume between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer
+//! waits until the same batch fits. Meanwhile the node serves reads.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::{Relaxed, Release};
@@ -19,7 +19,7 @@ use crate::space::SpaceMonitor;
 /// Interval at which a write that is waiting for free space checks the volume.
 const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Upper estimate of the journal overhead per row, excluding the entry itself.
+/// Upper estimate of the fjall journal overhead per row, excluding the entry itself.
 const JOURNAL_ROW_OVERHEAD_BYTES: u64 = 64;
 
 impl Writer<'_> {
@@ -59,7 +59,8 @@ impl Writer<'_> {
         }
     }
 
-    /// Reopens the log if a flush has filled the volume, and restores its worker when there is free space.
+    /// Reopens the log if a flush has filled the volume, and restores its background flush worker when there is free
+    /// space.
     pub(super) fn reopen_log_if_needed(&mut self) -> Result<(), StorageError> {
         if let Err(error) = self.state.wal.check_not_poisoned() {
             return self.reopen_if_disk_full(error, 0);
@@ -80,7 +81,8 @@ impl Writer<'_> {
                 .is_ok()
     }
 
-    /// Reopens the log without a worker if a full volume explains the error. Otherwise returns the error.
+    /// Reopens the log without a background flush worker if a full volume explains the error. Otherwise returns the
+    /// error.
     fn reopen_if_disk_full(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
         if !error.may_be_disk_full()
             || !self
@@ -120,7 +122,7 @@ impl Writer<'_> {
     pub(super) fn report_space(&mut self) -> bool {
         (self.measured_at, self.must_measure) = (Instant::now(), false);
         let store = self.state.tables.store();
-        // Rows are written twice: first as a run, then again when runs are merged.
+        // Rows are written twice: first by the flush, then again by the compaction.
         let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
         if store.is_waiting_for_space() {
             // While rows cannot be flushed, for whatever reason, no additional ones may be accepted.

@@ -173,7 +173,7 @@ impl Node {
         token
     }
 
-    /// Waits until `token` is completed; `Err` when the writer failed first.
+    /// Waits until the log write `token` is durable; `Err` when the writer failed first.
     pub(crate) fn wait(&self, token: Token) -> Result<(), String> {
         loop {
             match self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer") {
@@ -186,7 +186,7 @@ impl Node {
         }
     }
 
-    /// Waits for a completion for which `wanted` returns `Some`.
+    /// Waits for a log writer event for which `wanted` returns `Some`.
     pub(crate) fn wait_for_completion<T>(&self, wanted: impl Fn(WriterEvent) -> Option<T>) -> T {
         loop {
             let completion = self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer");
@@ -361,7 +361,7 @@ pub(crate) fn write_sparse(path: &Path, bytes: &[u8], length: u64) {
         .expect("sized");
 }
 
-/// The newest journal in a database directory.
+/// The newest fjall journal file in a database directory.
 pub(crate) fn newest_journal(database: &Path) -> std::path::PathBuf {
     let mut journals: Vec<(u64, std::path::PathBuf)> = std::fs::read_dir(database)
         .expect("readable")

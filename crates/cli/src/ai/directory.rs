@@ -25,7 +25,7 @@ const SAFE_HIDDEN_SUFFIXES: [&str; 7] = [
 struct DirectoryListing {
     /// All entries except directories. Symlinks are not followed.
     files: Vec<PathBuf>,
-    /// Files and directories that were skipped.
+    /// Files and directories that the exclusion filter skipped.
     skipped: Vec<PathBuf>,
 }
 

@@ -32,7 +32,8 @@ fn check_url(card: &Object) -> Result<(), InvalidDocument> {
     let interfaces = domain::ai::array_field(card, "supportedInterfaces");
     match string_field(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
-            let reason = "url is not listed in supportedInterfaces, which takes precedence; update that list too, or remove it";
+            let reason = "the agent card's url is not listed in supportedInterfaces, which takes precedence; update \
+                that list too, or remove it";
             Err(invalid_document(url, reason))
         }
         _ => Ok(()),
@@ -129,7 +130,8 @@ impl ReleaseDocument {
     }
 }
 
-/// Releases a version. As with prompts and skills, it becomes the latest unless the current latest version is higher.
+/// Releases a version of an MCP server or agent. As with prompts and skills, it becomes the latest unless the current
+/// latest version is higher.
 pub(super) async fn put(
     kind: AiEntryKind,
     file: &Path,

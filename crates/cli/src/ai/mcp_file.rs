@@ -22,7 +22,7 @@ const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "htt
 /// A validation error in an input file.
 #[derive(Debug)]
 pub(super) struct InvalidDocument {
-    /// A field name or value that locates the error in the file.
+    /// A field name or value to search for in the file, to find the position of the error.
     pub(super) location_hint: String,
     pub(super) reason: String,
 }
@@ -71,7 +71,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     if server.contains_key("remote") {
         return Err(invalid_document(
             "remote",
-            "unknown field remote; did you mean remotes?",
+            "unknown field `remote`; did you mean `remotes`?",
         ));
     }
     check_front_endpoints(&server)?;
@@ -223,8 +223,8 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
         return Ok(());
     };
-    let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
-         field protocol so that remotes takes precedence";
+    let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; \
+        remove the field `protocol` so that remotes takes precedence";
     match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
         true => Err(invalid_document("remotes", reason)),
         false => Ok(()),

@@ -23,18 +23,18 @@ pub(crate) struct Promotion {
     steps: Vec<PromotedVersion>,
     /// Number of prompts and skills whose newest version in the target is identical.
     unchanged_count: usize,
-    /// Entries that are not copied, with the reasons.
+    /// Prompts and skills that are not promoted, with the reasons.
     skipped: Vec<String>,
     /// Environment-specific config keys. The console preserves their values in the target namespace, but this command
     /// overwrites them.
     replaced_keys: Vec<String>,
 }
 
-/// A version to publish.
+/// A prompt or skill version to publish in the target namespace.
 struct PromotedVersion {
-    /// The version, including its content.
+    /// The prompt or skill version from the source namespace, including its content.
     copy: ExportedAiVersion,
-    /// Whether the target has a published version.
+    /// Whether the target namespace has a published version of this prompt or skill.
     exists_in_target: bool,
     /// Whether the version number is higher than all versions in the target namespace. If not, the version gets the
     /// next number there.
@@ -117,7 +117,7 @@ impl Promotion {
         let Some(mut copy) = versions.rfind(|copy| copy.state == State::Online && !copy.settings.is_disabled)
         else {
             self.skipped.push(format!(
-                "{} {name}: no version is available to clients in {from}",
+                "{} {name}: no version is available to clients in namespace {from}",
                 kind.as_str()
             ));
             return Ok(());
@@ -130,7 +130,7 @@ impl Promotion {
         {
             self.unchanged_count += 1;
         } else if let Some(draft) = there.iter().find(|there| there.state == State::Draft) {
-            let reason = format!("version {} is still a draft in {}", draft.version, self.to);
+            let reason = format!("version {} is still a draft in namespace {}", draft.version, self.to);
             self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
         } else {
             self.steps.push(PromotedVersion {
@@ -193,7 +193,7 @@ impl Promotion {
             .map_err(|error| Failure::Failed(format!("nothing was changed:\n{error}")))
     }
 
-    /// Publishes the versions as parts of one release. Returns a message for each.
+    /// Publishes the prompt and skill versions under one release ID. Returns a message for each version.
     pub(crate) async fn execute(
         &self,
         context: &mut Context,

@@ -7,7 +7,7 @@ use crate::release::{proposal_suffix, unsupported_release_mode_error};
 use crate::{Context, Failure};
 use client::{ReleaseOptions, ReleaseResult};
 
-/// A write request.
+/// An HTTP request that changes the AI registry.
 pub(super) struct AiWriteRequest<'a> {
     pub(super) method: Method,
     /// Path relative to `/v3/admin/ai`.
@@ -41,7 +41,7 @@ impl AiWriteRequest<'_> {
             Some(file) => client.upload_extension_file(&path, &params, file).await?,
             None => client.request_extension(self.method, &path, &params).await?,
         };
-        // Nacos and rnacos 0.3 return only the result.
+        // Nacos and rnacos 0.3 return the result of the change without release fields such as `isDryRun`.
         if response.get("isDryRun").is_none() {
             return Ok((response, ReleaseResult::default()));
         }
@@ -90,7 +90,6 @@ pub(super) struct NewVersion<'a> {
 
 /// The result of publishing a new version.
 pub(super) struct VersionPublishResult {
-    /// Message that describes the result.
     pub(super) message: String,
     pub(super) version: String,
     /// False if the newest version already had the same content.

@@ -65,7 +65,8 @@ pub(crate) enum RecoverCommand {
     /// Restore a quarantined log and state from the aside/ directory.
     #[command(alias = "put-back")]
     Unquarantine {
-        /// Names of the log and state in aside/, such as 000001-wal. Defaults to the newest log and the newest state.
+        /// Names of the log and state directories in the quarantine directory aside/, such as 000001-wal. Defaults to
+        /// the newest log and the newest state.
         #[arg(value_name = "NAME", num_args = 0..=2)]
         names: Vec<String>,
         /// Do not ask for confirmation.

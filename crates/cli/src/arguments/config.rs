@@ -74,16 +74,16 @@ pub(crate) enum ConfigCommand {
     },
     /// List the open proposals, or show the diff of one proposal.
     Proposals {
-        /// Number of the proposal to show.
+        /// ID of the proposal to show.
         number: Option<u64>,
         #[command(flatten)]
         server: ConnectionArgs,
     },
     /// Approve another user's proposal.
     Approve {
-        /// Number of the proposal, from `rnacos config proposals`.
+        /// ID of the proposal, from `rnacos config proposals`.
         number: u64,
-        /// Revision that you reviewed, as shown by `rnacos config proposals NUMBER`.
+        /// Revision of the proposal that you reviewed, as shown by `rnacos config proposals NUMBER`.
         #[arg(long)]
         revision: u64,
         #[command(flatten)]
@@ -91,7 +91,7 @@ pub(crate) enum ConfigCommand {
     },
     /// Reject a proposal.
     Reject {
-        /// Number of the proposal, from `rnacos config proposals`.
+        /// ID of the proposal, from `rnacos config proposals`.
         number: u64,
         /// Reason for the rejection.
         #[arg(
@@ -107,18 +107,18 @@ pub(crate) enum ConfigCommand {
     },
     /// Withdraw a proposal.
     Withdraw {
-        /// Number of the proposal, from `rnacos config proposals`.
+        /// ID of the proposal, from `rnacos config proposals`.
         number: u64,
         #[command(flatten)]
         server: ConnectionArgs,
     },
     /// Publish an approved proposal.
     Publish {
-        /// Number of the proposal, from `rnacos config proposals`.
+        /// ID of the proposal, from `rnacos config proposals`.
         number: u64,
-        /// Revision that you reviewed. If omitted in a terminal, the command shows the proposal and asks for
-        /// confirmation. If omitted in a script, the proposal is published only if it is approved, or if no other user
-        /// has changed it since it was created.
+        /// Revision of the proposal that you reviewed. If omitted in a terminal, the command shows the proposal and
+        /// asks for confirmation. If omitted in a script, the proposal is published only if it is approved, or if no
+        /// other user has changed it since it was created.
         #[arg(long)]
         revision: Option<u64>,
         #[command(flatten)]
@@ -230,7 +230,7 @@ pub(crate) enum ConfigCommand {
     History {
         #[command(flatten)]
         name: ConfigName,
-        /// Number of the version to print, as shown in the list.
+        /// ID of the version to print, as shown in the list.
         version: Option<u64>,
         #[command(flatten)]
         existence: super::MustExistFlag,
@@ -248,7 +248,7 @@ pub(crate) enum ConfigCommand {
     Rollback {
         #[command(flatten)]
         name: ConfigName,
-        /// Number of the version, from `rnacos config history` [default: the previous version].
+        /// ID of the version, from `rnacos config history` [default: the previous version].
         version: Option<u64>,
         /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]

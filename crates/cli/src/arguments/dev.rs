@@ -37,7 +37,7 @@ fn parse_load_flag(text: &str) -> Result<ConfigDirToLoad, String> {
         _ => ("public", text),
     };
     if dir.is_empty() {
-        return Err("a directory is required".to_owned());
+        return Err("a config directory is required".to_owned());
     }
     Ok(ConfigDirToLoad {
         namespace: namespace.to_owned(),

@@ -10,7 +10,7 @@ pub(crate) enum FollowCommand {
     Nacos {
         #[command(flatten)]
         remote: RemoteRegistryArgs,
-        /// Side that wins if a config was changed on both sides.
+        /// Registry whose version wins if a config was changed in both registries.
         #[arg(long, value_enum, default_value_t = ConflictWinner::Theirs)]
         configs: ConflictWinner,
         /// Sync only these namespaces, separated by commas [default: all].
@@ -22,7 +22,8 @@ pub(crate) enum FollowCommand {
         /// Store encrypted configs as plaintext if Nacos can decrypt them.
         #[arg(long)]
         decrypt: bool,
-        /// Ignore the sync base of earlier imports and exports: treat everything that exists on only one side as new.
+        /// Ignore the last-synced state recorded by earlier imports and exports: treat everything that exists on only
+        /// one side as new.
         #[arg(long)]
         ignore_base: bool,
         #[command(flatten)]
@@ -56,7 +57,7 @@ pub(crate) enum FollowCommand {
     },
     /// Resume the sync after a pause or a restore from a backup.
     Resume {
-        /// Also apply the deletions that are waiting for confirmation by an operator.
+        /// Also sync the config and instance deletions that are waiting for confirmation by an operator.
         #[arg(long)]
         remove: bool,
         #[command(flatten)]
@@ -105,12 +106,12 @@ pub(crate) struct RemoteRegistryArgs {
     pub(crate) dry_run: bool,
 }
 
-/// The side that wins a conflict.
+/// The registry whose version wins a sync conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ConflictWinner {
-    /// The remote registry.
+    /// The remote registry's version wins.
     Theirs,
-    /// This cluster.
+    /// This cluster's version wins.
     Ours,
 }
 

@@ -47,7 +47,7 @@ pub(crate) enum ImportCommand {
         #[command(flatten)]
         how: MigrationOptions,
     },
-    /// Import from r-nacos: a URL, a transfer file, a SQLite file, or the data directory of a stopped node.
+    /// Import from r-nacos: a URL, an export file, a SQLite file, or the data directory of a stopped node.
     ///
     /// From a URL, only namespaces, configs and persistent instances are imported. With --remote-token (the
     /// RNACOS_BACKUP_TOKEN of r-nacos), the config history and users are also imported.
@@ -72,7 +72,8 @@ pub(crate) enum ImportCommand {
             default_value = "public"
         )]
         namespace: String,
-        /// Import configs named `cipher-…` that have no key in the file. Nacos exports them as plaintext.
+        /// Import configs named `cipher-…` that have no encrypted data key in the file. Nacos exports them as
+        /// plaintext.
         #[arg(long)]
         decrypt: bool,
         #[command(flatten)]
@@ -110,7 +111,7 @@ pub(crate) enum ExportCommand {
         #[command(flatten)]
         how: MigrationOptions,
     },
-    /// Export all data to a transfer file for the r-nacos console, and report what r-nacos cannot store.
+    /// Export all data to a file that the r-nacos console can import, and report what r-nacos cannot store.
     ///
     /// With a URL instead of a file, only namespaces, configs, services and persistent instances are exported, without
     /// their history.

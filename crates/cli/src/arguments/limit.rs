@@ -25,7 +25,7 @@ pub(crate) enum LimitCommand {
     },
     /// Remove a limit.
     Rm {
-        /// Number of the limit.
+        /// ID of the limit, from `rnacos limit ls`.
         number: u32,
         #[command(flatten)]
         server: ConnectionArgs,
@@ -55,7 +55,8 @@ pub(crate) struct NewLimit {
     /// Remove the limit after this duration, for example 30m or 2h.
     #[arg(long = "for", value_name = "TIME", value_parser = parse_interval)]
     pub(crate) time: Option<Duration>,
-    /// Count what exceeds the limit, without enforcing it. `rnacos clients` shows the counts.
+    /// Count the requests and connections that exceed the limit, without enforcing it. `rnacos clients` shows the
+    /// counts.
     #[arg(long)]
     pub(crate) observe: bool,
 }

@@ -54,7 +54,8 @@ pub(crate) enum ServiceCommand {
     },
     /// List the services that lost their last instance in the past 24 hours without a deregistration.
     Lost {
-        /// Instead, remove the instances that are being kept because their proxy failed.
+        /// Instead of listing services, remove the instances that were retained after a proxy failure disconnected
+        /// their clients.
         #[arg(long)]
         drop: bool,
         #[command(flatten)]
@@ -217,10 +218,11 @@ pub(crate) struct ApprovalRuleOptions {
     /// Also apply the rule to MCP servers, agents, prompts and skills.
     #[arg(long, requires = "count", conflicts_with_all = ["of_group", "of_name"])]
     pub(crate) with_ai: bool,
-    /// Propose the rule, with this reason. Relaxing a rule requires approval from other administrators.
+    /// Submit the approval rule as a proposal, with this reason. Relaxing a rule requires approval from other
+    /// administrators.
     #[arg(long, value_name = "REASON", requires = "count")]
     pub(crate) propose: Option<String>,
-    /// Relax the rule without approvals. Requires the role `ROLE_EMERGENCY`.
+    /// Relax the approval rule without approvals. Requires the role `ROLE_EMERGENCY`.
     #[arg(long, value_name = "REASON", requires = "count", conflicts_with = "propose")]
     pub(crate) emergency: Option<String>,
 }

@@ -25,7 +25,7 @@ pub(crate) enum WebhookCommand {
     ///
     /// Options that are not specified keep their values, but the filter is replaced as a whole.
     Set {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
         /// New URL of the receiver.
         #[arg(long)]
@@ -40,16 +40,16 @@ pub(crate) enum WebhookCommand {
     },
     /// Send a test message and print the response of the receiver.
     Test {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
         server: ConnectionArgs,
     },
     /// Resume delivery after the server has stopped retrying.
     Resume {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
-        /// Skip the pending changes. The next message reports how many were skipped.
+        /// Skip the undelivered change events. The next message reports how many were skipped.
         #[arg(long)]
         skip: bool,
         #[command(flatten)]
@@ -57,7 +57,7 @@ pub(crate) enum WebhookCommand {
     },
     /// Delete a webhook.
     Rm {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
         server: ConnectionArgs,

@@ -78,10 +78,11 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
             base.identity.node_id
         ),
         format!(
-            "only if their data is permanently lost: 1. stop all nodes; 2. on node {id}, which has the most recent \
-             data, run `rnacos recover inspect`, then `rnacos recover force-single`; 3. start node {id}; 4. empty \
-             the data directory of every other node and start it with RNACOS_RAFT_JOIN_ADDR={address}. Never start a \
-             node from an old data directory again (docs/operations/runbooks/majority-lost.md)"
+            "only if the data of the missing nodes is permanently lost: 1. stop all nodes; 2. on node {id}, which \
+             has the most recent data, run `rnacos recover inspect`, then `rnacos recover force-single`; 3. start \
+             node {id}; 4. empty the data directory of every other node and start it with \
+             RNACOS_RAFT_JOIN_ADDR={address}. Never start a node from an old data directory again \
+             (docs/operations/runbooks/majority-lost.md)"
         ),
     ]
 }
@@ -108,7 +109,7 @@ fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<Strin
         let id = report.identity.node_id;
         if !is_wiped_for_repair(report) {
             sentences.push(format!(
-                "node {id} still has its state, and its last log index is {}",
+                "node {id} still has its state tables, and its last log index is {}",
                 report.status.last
             ));
         }

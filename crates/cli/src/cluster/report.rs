@@ -18,7 +18,7 @@ use engine::capacity::{LimitUsage, failover_capacity_notice};
 use engine::clock;
 use engine::cluster::{Divergence, ReplicaState, StatusReport};
 
-/// Time for a lagging member to apply everything that was committed at the first query.
+/// Time that a lagging member gets to apply all entries that were committed when its status was first queried.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The current state of a cluster according to its leader and its members.
@@ -87,7 +87,7 @@ pub struct MemberView {
     /// Quarantined logs, which a member moved to `aside/` after a suspected data loss: their paths, and the indexes of
     /// their last entries.
     pub quarantined_logs: BTreeMap<String, u64>,
-    /// The member's usage of each limit; empty if the member does not report usage.
+    /// The member's usage of each resource limit; empty if the member does not report usage.
     pub shares: Vec<LimitUsage>,
     /// Where the member serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
@@ -290,7 +290,8 @@ pub(super) fn build_cluster_view(
     }
 }
 
-/// Returns the notices of all members, sorted and deduplicated, followed by the capacity notice for a lost node.
+/// Returns the notices of all members, sorted and deduplicated, followed by a notice if the cluster lacks the capacity
+/// to lose a node.
 fn cluster_notices(reports: &MemberReports, members: &[MemberView]) -> Vec<String> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let notices: BTreeSet<&String> = heard.flat_map(|report| &report.notices).collect();
@@ -412,7 +413,7 @@ fn member_state_summary(
     let report = match report {
         Ok(report) => report,
         Err(obstacle) if !obstacle.kind.is_rejection() && seen.is_some_and(|peer| peer.active) => {
-            return "unreachable from here, but connected to the leader".to_owned();
+            return "unreachable from this host, but connected to the leader".to_owned();
         }
         Err(obstacle) => return obstacle.kind.state_label().to_owned(),
     };
@@ -500,8 +501,8 @@ const TABLE_HEADER: [&str; 10] = [
 ];
 
 impl MemberView {
-    /// Returns a line with the usage of each limit. It does not start with the ID, so that scripts do not mistake it
-    /// for a member row.
+    /// Returns a line with the member's usage of each resource limit. It does not start with the node ID, so that
+    /// scripts do not mistake it for a member row.
     fn limit_usage_line(&self) -> Option<String> {
         let percent = |share: &LimitUsage| format!("{} {:.0} %", share.of, share.fraction_used() * 100.0);
         let shares: Vec<String> = self.shares.iter().map(percent).collect();

@@ -38,7 +38,7 @@ pub(super) struct ClusterAdminClient {
     seed_addresses: Vec<String>,
 }
 
-/// The leader's response to a change.
+/// The leader's response to a membership change or leadership transfer.
 #[derive(Debug)]
 pub(super) enum LeaderResponse {
     /// The change was applied.
@@ -83,7 +83,7 @@ impl ClusterAdminClient {
             Ok(CallReply::Refused(rejected)) => (StatusErrorKind::Busy, rejected.sentence),
             Ok(_) => (
                 StatusErrorKind::Version,
-                "unexpected response; check that the versions are compatible".to_owned(),
+                "unexpected status response; check that the CLI and server are compatible".to_owned(),
             ),
             Err(error) => return Err(StatusError::from(error)),
         };
@@ -199,7 +199,7 @@ impl ClusterAdminClient {
         }
     }
 
-    /// Adds all members to the search, so that the leader can still be found if the first node fails.
+    /// Adds all members to the addresses to try, so that the leader can still be found if the first node fails.
     async fn discover_members(&self, search: &mut LeaderSearch) {
         for address in search.addresses.clone() {
             if let Ok(report) = self.status(&address, ExpectedPeer::default()).await {
@@ -214,7 +214,7 @@ impl ClusterAdminClient {
 struct LeaderSearch {
     /// Known addresses. Never empty.
     addresses: Vec<String>,
-    /// Number of addresses from `known` that were tried in round-robin order.
+    /// Number of addresses that were tried so far in round-robin order.
     attempts: usize,
     /// Address reported to be the leader's. It is tried next, without a pause.
     hint: Option<String>,
@@ -277,7 +277,7 @@ impl LeaderSearch {
 
     /// Pauses and then tries the same address again.
     async fn retry_same_address(&mut self, address: String) {
-        self.last_error = "the operation is in progress".to_owned();
+        self.last_error = "the leader is still processing the cluster change".to_owned();
         sleep(RETRY_DELAY).await;
         self.hint = Some(address);
         self.redirects = 0;
@@ -310,7 +310,7 @@ pub(super) fn reported_leader(report: &StatusReport) -> Option<&Member> {
     report.status.configuration.members.get(&leader)
 }
 
-/// Returns a target that matches only this member of this cluster.
+/// Returns an RPC target that matches only this member of this cluster.
 pub(super) fn member_rpc_target(report: &StatusReport, id: NodeId) -> ExpectedPeer {
     let member = report.status.configuration.members.get(&id);
     ExpectedPeer {

@@ -76,7 +76,7 @@ cluster 000000000000000000000000000000ab: leader node 1, term 7, committed 40
 ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 1   node-1:9848  leader    7     41    40         40       0    ok     ok
 2   node-2:9848  follower  7     41    40         38       2    ok     suspect since boot 4
-3   node-3:9848  learner   -     -     -          -        -    low    unreachable from here, but connected to the leader
+3   node-3:9848  learner   -     -     -          -        -    low    unreachable from this host, but connected to the leader
 
 ! node 2 may have lost acknowledged writes and does not count toward the quorum until a leader has resynchronized it; \
 if that does not happen, run `rnacos recover inspect` on that node
@@ -149,7 +149,7 @@ fn rejecting_node_is_not_reported_as_unresponsive() {
         assert!(!text.contains("recover"), "{text}");
         assert!(!text.contains("remove"), "{text}");
     }
-    // The same query on another node, which is in contact with the leader.
+    // Query the status through another node, which is in contact with the leader.
     let leader = status_report(1, RoleKind::Leader);
     let mut reports = successful_reports([leader.clone(), status_report(3, RoleKind::Follower)]);
     reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
@@ -202,7 +202,7 @@ fn leader_reachable_only_by_followers_is_not_reported_lost() {
 /// All machines were rolled back to snapshots, so most nodes may have lost acknowledged data. Per-node advice does not
 /// help.
 #[test]
-fn suspect_majority_is_reported_as_one_problem() {
+fn majority_with_data_loss_is_reported_as_one_problem() {
     let mut reports = [1, 2, 3].map(|id| status_report(id, RoleKind::Follower));
     for report in &mut reports {
         report.status.leader = None;

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Output};
 
-/// Configs per request.
+/// Number of configs requested per page.
 const PAGE_SIZE: usize = 1_000;
 
 /// Lists the configs that differ between the namespaces, or all configs if `all` is set.
@@ -104,7 +104,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn equal_content_gets_same_letter() {
+    fn identical_configs_get_same_label() {
         let namespaces = ["dev", "test", "prod", "old", "closed"].map(str::to_owned);
         let cells = json!([{"md5": "x"}, {"md5": "y"}, {"md5": "x"}, null, null]);
         let config =

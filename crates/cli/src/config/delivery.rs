@@ -13,7 +13,7 @@ use client::{Key, Listener, Listeners};
 use domain::model::Md5;
 use engine::clock;
 
-/// Polling interval.
+/// Interval at which the listeners of a config are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn departed_listener_is_reported_but_reconnected_is_not() {
+    fn disconnected_listener_is_reported_but_reconnected_is_not() {
         let before = [("a", "1", true), ("a", "2", true), ("b", "", true)];
         assert_eq!(
             summarize_delivery(&before, &[("a", "1", true), ("b", "", true)]),

@@ -154,7 +154,7 @@ fn check_safe_to_prune(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failur
 /// Group and Data ID.
 type GroupAndDataId = (String, String);
 
-/// The result of a pull so far.
+/// The accumulated results of a running `config pull`.
 struct PullProgress {
     metadata: MetadataFile,
     names: Option<CaseInsensitiveNames>,

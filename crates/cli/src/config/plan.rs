@@ -150,7 +150,7 @@ impl PublishPlan {
         Ok(plan)
     }
 
-    /// Records the differences from the existing config.
+    /// Adds a config to the plan according to how it differs from the server's version.
     async fn compare(
         &mut self,
         context: &mut Context,
@@ -280,8 +280,8 @@ impl PublishPlan {
         Ok(rejected)
     }
 
-    /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
-    /// config could not be published, because that config may replace a deleted one.
+    /// For servers without the atomic release API: applies the changes one by one, and returns the errors. Deletes
+    /// nothing if a config could not be published, because that config may replace a deleted one.
     async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.write_count() as u64), Unit::Configs);
         let mut failed = Vec::new();
@@ -301,7 +301,7 @@ impl PublishPlan {
                 delete_planned_config(context, namespace, &one).await
             } else {
                 Err(ClientError::Refused(
-                    "not deleted because other configs failed to publish".to_owned(),
+                    "config not deleted because other configs failed to publish".to_owned(),
                 ))
             };
             if let Err(error) = done {
@@ -378,7 +378,7 @@ async fn execute_plan(
     if is_new {
         let allowed = validate::namespace_id(namespace);
         allowed.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
-        counts.push_str("; the namespace is new");
+        counts.push_str("; the namespace does not exist yet");
     }
     let rejected = if all > 0 {
         plan.rejected_changes(&mut context, namespace, how).await?
@@ -402,7 +402,7 @@ async fn execute_plan(
         release_summary(context, format!("{shown}{counts}"), released, route)
             .with_failure_exit_code(is_partial)
     };
-    // Validate with a server-side dry run first, unless the actual publish would be rejected equally early.
+    // Validate with a server-side dry run first, unless the actual publish would also fail before any prompt or write.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
             .release(&mut context, namespace, how.message, &route.dry_run())

@@ -27,7 +27,7 @@ pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
     Ok(Output::text(review.render()))
 }
 
-/// Reads a proposal together with the contents of the same revision.
+/// Reads a proposal together with its config contents, both at the same revision.
 async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure> {
     let proposal = fetch_proposal(context, id).await?;
     let (path, number) = (format!("{PROPOSALS_API_PATH}/texts"), id.to_string());
@@ -151,7 +151,7 @@ fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
     )))
 }
 
-/// On a protected server, shows the revision and asks for confirmation.
+/// Shows the proposal and asks for confirmation if the profile sets `RNACOS_PROTECTED`.
 async fn confirm_if_protected(
     context: &mut Context,
     action: &str,

@@ -101,7 +101,8 @@ fn describe_revert(undone: &UndoResult) -> String {
         + count(
             "final",
             '!',
-            ": cannot be reverted; only online and offline changes of a version are reversible",
+            ": cannot be reverted; for a prompt or skill version, only taking it offline or bringing it online can \
+             be reverted",
         );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     shown.push_str(&format!(

@@ -55,8 +55,8 @@ impl<'a> ChangeOptions<'a> {
             .ok_or_else(unsupported_release_mode_error)
     }
 
-    /// Sends the change as a release. Returns `None` if the server does not support releases; a dry run then reports
-    /// this.
+    /// Sends the change through the release API. Returns `None` if the server does not have that API; a dry run then
+    /// reports this.
     async fn release(
         self,
         context: &mut Context,
@@ -100,7 +100,7 @@ impl<'a> ChangeOptions<'a> {
         )
     }
 
-    /// Asks for confirmation before changing a protected server.
+    /// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
     fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
         match (
             self.release_options.is_dry_run,

@@ -111,8 +111,8 @@ impl Accounts {
         })
     }
 
-    /// Returns the forms in which a resource must be written to the target. Nacos 1 and 2 use an empty ID for the
-    /// default namespace.
+    /// Returns the resource strings under which a permission must be granted in the target. Nacos 1 and 2 use an empty
+    /// ID for the default namespace.
     fn target_resource_names(&self, resource: &str) -> Vec<String> {
         let whole = normalize_default_namespace(resource);
         let Some(rest) = whole

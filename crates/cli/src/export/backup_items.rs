@@ -58,7 +58,7 @@ fn take_config_history(
 ) -> Result<Vec<PastChange>> {
     let key = &config.entry.key;
     let mut changes = Vec::new();
-    // Changes whose content is not known yet, because it is stored in the row of the next change.
+    // Config history entries whose content is not known yet, because it is stored in the row of the next change.
     let mut open = Vec::new();
     let is_up_to = |row: &std::result::Result<BackupRow, BackupError>| match row {
         Ok(BackupRow::History { row, .. }) => row.key.as_bytes() <= key.as_bytes(),

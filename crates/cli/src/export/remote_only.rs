@@ -18,11 +18,11 @@ use super::accounts::normalize_default_namespace;
 use super::target::remote_config_md5;
 use crate::sync_base::ExportBase;
 
-/// The items of the local server.
+/// The configs, instances and other items that exist in the exporting cluster.
 #[derive(Default)]
 pub(super) struct LocalItems {
     names: BTreeSet<String>,
-    /// Key and MD5 for the sync base (the state at the last sync), by item label.
+    /// Key and MD5 of each local item, by label, for recording the last-synced state.
     subjects: BTreeMap<String, (SyncKey, Md5)>,
 }
 
@@ -111,7 +111,7 @@ impl RemoteOnlyScan<'_> {
         }
         if let Err(error) = read {
             report.add_skipped(SkippedItem {
-                what: "scan for items that exist only in the target".to_owned(),
+                what: "scan for items that exist only in the target registry".to_owned(),
                 why: error.to_string(),
                 is_failure: self.prunes,
             });
@@ -137,8 +137,8 @@ impl RemoteOnlyScan<'_> {
         Ok(())
     }
 
-    /// Uses the sync base (the state at the last sync) to determine whether this cluster has deleted an item. The
-    /// history is used instead for betas, which have no sync base, and for all configs if there is no sync base.
+    /// Uses the last-synced state to determine whether this cluster has deleted an item. The history is used instead
+    /// for betas, which have no last-synced state, and for all configs if there is no last-synced state.
     async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
         let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {
@@ -194,7 +194,7 @@ impl RemoteOnlyScan<'_> {
                 if let Some((about, _)) = base_key_and_md5(item).filter(|_| !self.dry_run) {
                     self.base.update(about, None);
                 }
-                ItemImportResult::new(Outcome::Changed, "deleted to match the source")
+                ItemImportResult::new(Outcome::Changed, "deleted from the target registry to match the source")
             }
             Err(error @ ClientError::Unreachable(_)) => return Err(error),
             Err(error) => ItemImportResult::new(Outcome::Refused, error.to_string()),

@@ -181,7 +181,7 @@ impl Target {
                 Err(Failure::Failed(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(ItemImportResult::new(Outcome::Refused, error.to_string()))),
-            // If the target has lost all its data, its missing items must not count as newer changes, or the
+            // If the target has lost all its data, its missing items must not count as intentional deletions, or the
             // export would report success.
             Ok(outcome) => Ok(Some(ItemImportResult {
                 is_newer: outcome.is_newer && !self.base.is_remote_emptied,
@@ -190,7 +190,7 @@ impl Target {
         }
     }
 
-    /// Adds the results that become visible in the registry only after a delay.
+    /// Adds to the report the results of writes that the target registry shows only after a delay.
     pub(super) async fn report_delayed_results(&mut self, report: &mut Report) -> Result<(), Failure> {
         Ok(self
             .registered
@@ -308,7 +308,7 @@ impl Target {
         }
     }
 
-    /// Compares the attributes that the registry returns.
+    /// Whether the config attributes differ, considering only those that the target registry returns.
     fn has_different_attributes(&self, there: &client::Config, wanted: &Attributes) -> bool {
         let sorted = |tags: &str| tags.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
         let counts = |name: &&str| match *name {
@@ -418,8 +418,8 @@ impl Target {
             }
         }
         let is_empty = there.is_none() && it.ephemeral && self.server_info.major_minor_version() >= (2, 0);
-        let reason = "Nacos removes the service after one minute unless an application registers; export again after one has \
-             registered";
+        let reason = "Nacos removes the service after one minute unless an application registers an instance; export \
+            again once it has one";
         Ok(ItemImportResult::new(done, if is_empty { reason } else { "" }))
     }
 

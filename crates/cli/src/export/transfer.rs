@@ -1,4 +1,4 @@
-//! `rnacos export r-nacos FILE`: writes a transfer file, which includes data that no r-nacos API accepts.
+//! `rnacos export r-nacos FILE`: writes an r-nacos export file, which includes data that no r-nacos API accepts.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -63,7 +63,7 @@ pub(super) async fn export_to_file(
     };
     let taking = write_items(receiver, written.as_file());
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
-    // If the disk is full, the source only sees a closed channel, so this error is checked first.
+    // If the disk is full, the task that reads the items only sees a closed channel, so this error is checked first.
     let report = taken.map_err(Failure::file(file))?;
     read?;
     drop(unfinished);

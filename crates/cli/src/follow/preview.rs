@@ -1,12 +1,12 @@
-//! The list of writes that `rnacos follow` prints before it begins.
+//! Previews the writes of the initial registry sync, before `rnacos follow` starts it.
 
 use serde_json::Value;
 
 use crate::output::{field_or_empty, format_count, sanitize_line};
 
-const NO_SYNC_BASE_MESSAGE: &str = "There is no sync base for the remote registry: no import by version 0.5 or later has recorded one. Items that \
-     exist on only one side are treated as new, even if the other side deleted them, and every difference is a \
-     conflict.\n";
+const NO_SYNC_BASE_MESSAGE: &str = "There is no last-synced state for the remote registry: no import by version 0.5 \
+    or later has recorded one. Items that exist on only one side are treated as new, even if the other side deleted \
+    them, and every difference is a conflict.\n";
 
 /// Formats the planned writes to each registry, one per line. Empty if the server sent no plan.
 pub(super) fn format_sync_plan(plan: &Value, registry: &str, is_read_only: bool) -> String {

@@ -63,7 +63,7 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         counts.push(format!("{} only in the target", report.target_only_items().len()));
     }
     if counts.is_empty() {
-        counts.push("the source is empty".to_owned());
+        counts.push("the source has no items to copy".to_owned());
     }
     text.push_str(&counts.join(", "));
     text.push('\n');

@@ -25,7 +25,7 @@ pub(super) const MYSQL_UNSUPPORTED_MESSAGE: &str = "this binary was built withou
 pub(super) enum ImportOrigin {
     /// A running server.
     LiveServer(Box<Route>, Credentials, SourceProduct),
-    /// A running r-nacos, and the token for downloading its transfer file.
+    /// A running r-nacos, and the token for downloading its export file.
     Backup(Box<Route>, String),
     #[cfg(feature = "mysql")]
     /// A database URL, credentials that override those in the URL, and the time zone of its timestamps.
@@ -167,7 +167,7 @@ impl ImportOrigin {
             }
         };
         match read {
-            // If the receiver stopped, it reports the cause.
+            // If the importing task has closed the channel, that task reports the cause.
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
             Err(error @ SourceError::Client(ClientError::NotAllowed(_))) => Err(Failure::Failed(format!(
                 "{self}: {error}; specify a user of the remote server with --remote-user and RNACOS_REMOTE_PASSWORD"

@@ -30,7 +30,7 @@ fn conflict_with_committed_entry_is_reported() {
     node.receive_message(3, 5, append_request(&[1, 5], 1, 0));
     assert_eq!(node.status().conflict, found(2, 5));
     assert!(node.take_sent().is_empty());
-    // The leader probes whether the logs match at that index.
+    // The leader probes whether the logs match at the index of a committed entry.
     let mut node = node_with_two_committed_entries();
     node.receive_message(3, 5, append_request(&[1, 3, 5], 2, 0));
     assert_eq!(node.status().conflict, found(2, 3));
@@ -48,8 +48,9 @@ fn conflict_with_committed_entry_is_reported() {
     assert!(node.take_sent().is_empty());
 }
 
-/// During a conflict, the node neither serves reads at that leader's indices nor lets a snapshot replace what may be
-/// the only copy of an acknowledged write. A leader with a matching log resolves the conflict.
+/// While its committed entries conflict with the leader's log, a node neither serves reads at the leader's indices nor
+/// lets a snapshot replace what may be the only copy of an acknowledged write. A leader with a matching log resolves
+/// the conflict.
 #[test]
 fn conflict_persists_until_logs_match() {
     let mut node = node_with_two_committed_entries();
@@ -121,7 +122,7 @@ fn entries_lost_during_restart_are_replicated_again() {
     assert_eq!(cluster.node(3).raft.status().last, Index(4));
     assert_eq!(cluster.node(3).raft.status().suspicion, None);
     assert_eq!(cluster.node(3).disk.suspicion, None);
-    // The restored node counts again, so two of three nodes form a quorum.
+    // The restored node counts towards quorums again, so two of three nodes form a quorum.
     cluster.crash(2);
     cluster.propose(1, &["x"]);
     cluster.tick_all(40);
@@ -129,7 +130,8 @@ fn entries_lost_during_restart_are_replicated_again() {
     assert_eq!((leader.last, leader.committed), (Index(5), Index(5)));
 }
 
-/// An entry acknowledged before a restart does not count until it is acknowledged again. See `Bug::R53`.
+/// An entry acknowledged before a restart does not count towards the commit quorum until it is acknowledged again. See
+/// `Bug::R53`.
 #[test]
 fn match_index_is_reconfirmed_after_each_restart() {
     let mut node = NodeUnderTest::new_leader();
@@ -171,7 +173,7 @@ fn match_index_is_reconfirmed_after_each_restart() {
 
 /// A follower detects that it has lost acknowledged entries, regardless of message order. See `Bug::R53`.
 #[test]
-fn follower_missing_acknowledged_entry_becomes_suspect() {
+fn follower_missing_acknowledged_entry_reports_data_loss() {
     let heartbeat = |incarnation: u64, entry: EntryId| {
         Body::Heartbeat(Heartbeat {
             commit: Index(0),
@@ -190,7 +192,7 @@ fn follower_missing_acknowledged_entry_becomes_suspect() {
         (10, entry_id(2, 3), true),
         (10, entry_id(0, 3), true),
         (10, entry_id(1, 2), true),
-        // Acknowledged by another incarnation of this node ID.
+        // Acknowledged by another incarnation (data directory ID) of this node ID.
         (11, entry_id(2, 3), false),
     ] {
         let mut node = NodeUnderTest::new();
@@ -206,7 +208,7 @@ fn follower_missing_acknowledged_entry_becomes_suspect() {
 /// member was replaced, and accepts messages from the new member although the old one had a higher boot
 /// number. See `Bug::R30`.
 #[test]
-fn boot_number_of_replaced_member_is_reset() {
+fn restart_counter_of_replaced_member_is_reset() {
     let mut node = NodeUnderTest::new();
     let old = Sender {
         boot: Boot(50),
@@ -252,7 +254,7 @@ fn boot_number_of_replaced_member_is_reset() {
 /// A data directory that was replaced by an older copy may end with an entry that was never committed. So the
 /// node cannot rely on the leader's view of its log.
 #[test]
-fn suspect_node_ignores_commit_index_in_heartbeats() {
+fn node_with_data_loss_ignores_commit_index_in_heartbeats() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 1));
     node.cluster.crash(OWN_ID);

@@ -1,8 +1,8 @@
-//! Elections: paper §5.1, §5.2, §5.4.1; thesis §3.10, §4.2.3, §6.2, §9.6.
+//! Elections: Raft paper §5.1, §5.2, §5.4.1; thesis §3.10, §4.2.3, §6.2, §9.6.
 
 use super::*;
 
-/// Paper §5.1: a leader that sees a higher term steps down.
+/// Raft paper §5.1: a leader that sees a higher term steps down.
 #[test]
 fn leader_steps_down_on_higher_term() {
     let mut node = NodeUnderTest::new_leader();
@@ -21,8 +21,8 @@ fn leader_steps_down_on_higher_term() {
     );
 }
 
-/// Paper §5.1: requests from an older term are rejected, and the response carries the current term. Otherwise
-/// a node with a higher term could never rejoin a leader with a lower term (see `Bug::R7`).
+/// Raft paper §5.1: requests from an older term are rejected, and the response carries the current term. Otherwise a
+/// node with a higher term could never rejoin a leader with a lower term (see `Bug::R7`).
 #[test]
 fn stale_leader_receives_current_term() {
     let mut node = NodeUnderTest::new();
@@ -35,8 +35,8 @@ fn stale_leader_receives_current_term() {
     assert_eq!(node.status().leader, Some(NodeId(2)));
 }
 
-/// Paper §5.2, thesis §9.6: a follower without leader contact starts a pre-vote, and increments its term only after a
-/// quorum has granted it.
+/// Raft paper §5.2, thesis §9.6: a follower without leader contact starts a pre-vote, and increments its term only
+/// after a quorum has granted it.
 #[test]
 fn pre_vote_does_not_increment_term() {
     let mut node = NodeUnderTest::new();
@@ -51,7 +51,8 @@ fn pre_vote_does_not_increment_term() {
     assert!(node.pending_writes().is_empty() && node.cluster.node(OWN_ID).disk.hard_state.term == Term(0));
 }
 
-/// Paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each time.
+/// Raft paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each
+/// time.
 #[test]
 fn election_timeouts_are_randomized() {
     let mut node = NodeUnderTest::new();
@@ -112,8 +113,8 @@ fn vote_requests_wait_for_durable_self_vote() {
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
-/// Paper §9.3 (broadcast time far below the election timeout): a candidate with a slow disk starts its election timer
-/// only after its own vote is durable. Campaigning in ever higher terms would only prolong the outage.
+/// Raft paper §9.3 (broadcast time far below the election timeout): a candidate with a slow disk starts its election
+/// timer only after its own vote is durable. Campaigning in ever higher terms would only prolong the outage.
 #[test]
 fn candidate_with_slow_disk_does_not_restart_election() {
     let mut node = NodeUnderTest::new();
@@ -146,7 +147,7 @@ fn vote_is_sent_only_after_sync() {
     assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
 }
 
-/// Paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
+/// Raft paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
 #[test]
 fn one_vote_per_term() {
     let mut node = NodeUnderTest::new();
@@ -159,7 +160,7 @@ fn one_vote_per_term() {
     );
 }
 
-/// Paper §5.2: the vote survives a restart.
+/// Raft paper §5.2: the vote survives a restart.
 #[test]
 fn vote_survives_crash() {
     let mut node = NodeUnderTest::new();
@@ -171,8 +172,8 @@ fn vote_survives_crash() {
     assert_eq!(vote_results(&node.take_sent()), [(3, false)]);
 }
 
-/// Paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same last
-/// term and fewer entries.
+/// Raft paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same
+/// last term and fewer entries.
 #[test]
 fn voter_rejects_candidate_with_stale_log() {
     let cases = [
@@ -192,7 +193,7 @@ fn voter_rejects_candidate_with_stale_log() {
     }
 }
 
-/// Paper §5.2: a candidate that discovers a leader of its own term becomes a follower.
+/// Raft paper §5.2: a candidate that discovers a leader of its own term becomes a follower.
 #[test]
 fn candidate_follows_leader_of_same_term() {
     let mut node = NodeUnderTest::new();
@@ -217,7 +218,7 @@ fn candidate_follows_leader_of_same_term() {
     );
 }
 
-/// Thesis §4.2.3: a node with recent leader contact neither votes for a candidate nor adopts its term.
+/// Raft thesis §4.2.3: a node with recent leader contact neither votes for a candidate nor adopts its term.
 #[test]
 fn vote_is_rejected_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
@@ -246,7 +247,7 @@ fn vote_is_rejected_while_leader_is_active() {
     assert_eq!(node.status().term, Term(1));
 }
 
-/// Thesis §3.10: a vote is granted despite recent leader contact if the leader requested the election.
+/// Raft thesis §3.10: a vote is granted despite recent leader contact if the leader requested the election.
 #[test]
 fn transfer_vote_is_granted_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
@@ -264,7 +265,7 @@ fn transfer_vote_is_granted_while_leader_is_active() {
     assert_eq!(vote_results(&node.take_sent()), [(3, true)]);
 }
 
-/// Thesis §6.2: a leader steps down if no quorum responds within an election timeout.
+/// Raft thesis §6.2: a leader steps down if no quorum responds within an election timeout.
 #[test]
 fn leader_without_quorum_steps_down() {
     let mut node = NodeUnderTest::new_leader();
@@ -309,7 +310,7 @@ fn single_voter_becomes_leader_on_first_tick() {
     assert_eq!((status.role, status.applied), (RoleKind::Leader, Index(1)));
 }
 
-/// Thesis §3.10: the target of a transfer campaigns immediately, without a pre-vote, and flags its requests as a
+/// Raft thesis §3.10: the target of a transfer campaigns immediately, without a pre-vote, and flags its requests as a
 /// transfer.
 #[test]
 fn timeout_now_starts_election_immediately() {

@@ -35,7 +35,7 @@ fn late_completion_does_not_confirm_overwritten_entry() {
 /// A wiped node returns with the same ID. None of its messages count as messages from the member. See
 /// `Bug::R30`.
 #[test]
-fn other_incarnation_does_not_count_as_member() {
+fn wiped_node_with_same_id_does_not_count_as_member() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
     let wiped = Sender {
@@ -65,7 +65,7 @@ fn other_incarnation_does_not_count_as_member() {
 /// still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
 /// elected: one would be rejected as unknown, the other for its shorter log. See `Bug::R30`.
 #[test]
-fn candidate_of_other_incarnation_is_judged_by_log() {
+fn rejoined_candidate_gets_vote_if_its_log_is_current() {
     let mut node = NodeUnderTest::new();
     node.receive_message(3, 1, append_request(&[1], 0, 1));
     node.tick(40);
@@ -265,7 +265,7 @@ fn replies_from_before_restart_are_ignored() {
 /// reset. It counts again only after catching up to the leader's last index at the time the loss was reported
 /// (see `Bug::R43`).
 #[test]
-fn suspect_member_counts_toward_quorum_only_after_catch_up() {
+fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a", "b"]);
     node.receive_message(2, 1, accepted_reply(2));
@@ -315,7 +315,7 @@ fn suspect_member_counts_toward_quorum_only_after_catch_up() {
 /// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (see
 /// `Bug::R51`).
 #[test]
-fn suspect_member_neither_votes_nor_campaigns() {
+fn member_with_data_loss_neither_votes_nor_campaigns() {
     let mut node = NodeUnderTest::new();
     node.cluster.crash(OWN_ID);
     node.cluster
@@ -329,10 +329,10 @@ fn suspect_member_neither_votes_nor_campaigns() {
     assert_eq!(vote_results(&node.take_sent()), [(2, false)]);
 }
 
-/// The suspect state (possible data loss) is cleared only by a message whose two boot numbers (restart counters) match,
-/// and only once the change is durable.
+/// The data loss flag is cleared only by a message whose two boot numbers (restart counters) match, and only
+/// once the change is durable.
 #[test]
-fn suspect_state_clears_only_on_matching_message_and_after_sync() {
+fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     let mut node = NodeUnderTest::new();
     node.cluster.crash(OWN_ID);
     node.cluster
@@ -401,8 +401,8 @@ fn applying_resumes_at_applied_index() {
     assert_eq!(state, [2, 3]);
 }
 
-/// Proposals over a size or count limit are rejected immediately and definitively. An empty pipeline accepts
-/// an entry of the maximum size.
+/// Proposals over a size or count limit are rejected immediately and definitively. A leader without uncommitted entries
+/// accepts an entry of the maximum size.
 #[test]
 fn proposals_over_limits_are_rejected_immediately() {
     let mut node = NodeUnderTest::new_leader();
@@ -468,8 +468,8 @@ fn implausible_terms_are_ignored() {
     );
 }
 
-/// Unless a quorum has free space, only essential entries are appended. A follower with critically low space
-/// accepts no entries.
+/// Unless a quorum has free space, only essential entries, such as deletions, are appended. A follower with critically
+/// low space accepts no entries.
 #[test]
 fn proposals_are_rejected_when_quorum_is_low_on_space() {
     let mut node = NodeUnderTest::new_leader();
@@ -501,7 +501,7 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     assert_eq!(
         reported,
         [
-            "1 proposal 2 refused: disk space is low on a quorum",
+            "1 proposal 2 refused: disk space is low on the leader or on too many members",
             "1 proposal 3 is 3@1"
         ]
     );

@@ -1,5 +1,5 @@
-//! Membership changes: thesis §4.1-4.3, with the 2015 correction (no change before the leader has committed an entry of
-//! its current term).
+//! Membership changes: Raft thesis §4.1-4.3, with the 2015 correction (no change before the leader has committed an
+//! entry of its current term).
 
 use super::*;
 use crate::cluster::{describe_configuration, member, voters};
@@ -21,7 +21,7 @@ fn take_rejection(node: &mut NodeUnderTest) -> Option<String> {
         .find_map(|line| line.split_once("refused: ").map(|parts| parts.1.to_owned()))
 }
 
-/// No change before the no-op of the term is committed. See `Bug::R4`.
+/// No membership change is accepted before the no-op of the term is committed. See `Bug::R4`.
 #[test]
 fn change_is_rejected_before_no_op_commits() {
     let mut node = NodeUnderTest::new();
@@ -34,7 +34,8 @@ fn change_is_rejected_before_no_op_commits() {
     );
 }
 
-/// One change at a time. A change is complete when its last configuration is committed. See `Bug::R5`.
+/// Only one membership change runs at a time. A change is complete when its last configuration is committed. See
+/// `Bug::R5`.
 #[test]
 fn changes_do_not_overlap() {
     let mut node = NodeUnderTest::new_leader();
@@ -61,8 +62,8 @@ fn changes_do_not_overlap() {
     assert_eq!(take_rejection(&mut node), None);
 }
 
-/// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if
-/// its entry is truncated (see `Bug::R5`).
+/// Raft thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its
+/// entry is truncated (see `Bug::R5`).
 #[test]
 fn membership_is_rolled_back_on_truncation() {
     let mut node = NodeUnderTest::new();
@@ -85,7 +86,7 @@ fn membership_is_rolled_back_on_truncation() {
     assert_eq!(node.status().configuration, voters(&[1, 2, 3]));
 }
 
-/// Thesis §4.3: a joint configuration requires majorities of both voter sets.
+/// Raft thesis §4.3: a joint configuration requires majorities of both voter sets.
 #[test]
 fn joint_membership_requires_both_majorities() {
     let mut node = NodeUnderTest::new_leader();
@@ -104,7 +105,8 @@ fn joint_membership_requires_both_majorities() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Thesis §4.2.2: a leader that is not in the new membership remains the leader until that membership is committed.
+/// Raft thesis §4.2.2: a leader that is not in the new membership remains the leader until that membership is
+/// committed.
 #[test]
 fn removed_leader_steps_down_after_commit() {
     let mut node = NodeUnderTest::new_leader();
@@ -134,7 +136,7 @@ fn removed_leader_steps_down_after_commit() {
     );
 }
 
-/// Thesis §4.2.1: a learner does not count towards a quorum. Once it has caught up within one round, the leader
+/// Raft thesis §4.2.1: a learner does not count towards a quorum. Once it has caught up within one round, the leader
 /// promotes it with a membership change.
 #[test]
 fn learner_is_promoted_after_catching_up() {

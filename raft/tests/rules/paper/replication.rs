@@ -1,4 +1,4 @@
-//! Replication and commitment: paper §5.3, §5.4.2, §7; thesis §6.4, §10.2.
+//! Replication and commitment: Raft paper §5.3, §5.4.2, §7; thesis §6.4, §10.2.
 
 use super::*;
 use raft::{Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotMeta, SnapshotReply};
@@ -16,7 +16,7 @@ fn sent_appends(output: &[(u64, Body)], to: u64) -> Vec<(u64, Vec<u64>, u64)> {
         .collect()
 }
 
-/// Paper §5.3: a leader starts with a no-op (paper §8), replicates it, commits it with a majority, applies it, and
+/// Raft paper §5.3: a leader starts with a no-op (paper §8), replicates it, commits it with a majority, applies it, and
 /// immediately announces the commit index.
 #[test]
 fn three_nodes_elect_replicate_and_apply() {
@@ -41,8 +41,8 @@ fn three_nodes_elect_replicate_and_apply() {
     }
 }
 
-/// Paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip entire
-/// terms.
+/// Raft paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip
+/// entire terms.
 #[test]
 fn append_after_gap_or_term_mismatch_is_rejected() {
     let mut node = NodeUnderTest::new();
@@ -76,7 +76,7 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
     assert_eq!(node.status().committed, Index(0));
 }
 
-/// Paper §5.3: a conflicting entry and all that follow it are deleted, and the new entries are appended.
+/// Raft paper §5.3: a conflicting entry and all that follow it are deleted, and the new entries are appended.
 #[test]
 fn conflicting_entries_are_replaced() {
     let mut node = NodeUnderTest::new();
@@ -139,8 +139,8 @@ fn follower_acks_only_after_sync() {
     assert_eq!(node.status().applied, Index(3));
 }
 
-/// Thesis §10.2.1: the leader replicates in parallel with its own disk write, and counts itself only after
-/// its sync. See `Bug::R2`.
+/// Raft thesis §10.2.1: the leader replicates in parallel with its own disk write, and counts itself only after its
+/// sync. See `Bug::R2`.
 #[test]
 fn leader_counts_itself_only_after_sync() {
     let mut node = NodeUnderTest::new_leader();
@@ -160,7 +160,7 @@ fn leader_counts_itself_only_after_sync() {
     );
 }
 
-/// Thesis §10.2.1: two followers are a majority without the leader's disk; the leader applies later.
+/// Raft thesis §10.2.1: two followers are a majority without the leader's disk; the leader applies later.
 #[test]
 fn followers_commit_without_leader_sync() {
     let mut node = NodeUnderTest::new_leader();
@@ -176,8 +176,8 @@ fn followers_commit_without_leader_sync() {
     assert_eq!(node.status().applied, Index(2));
 }
 
-/// Paper §5.4.2, figure 8: an entry of an older term is not committed by counting replicas, but only by
-/// committing a later entry of the current term. See `Bug::R3`.
+/// Raft paper §5.4.2, figure 8: an entry of an older term is not committed by counting replicas, but only by committing
+/// a later entry of the current term. See `Bug::R3`.
 #[test]
 fn older_terms_commit_only_with_current_term_entry() {
     let mut node = NodeUnderTest::new();
@@ -197,8 +197,8 @@ fn older_terms_commit_only_with_current_term_entry() {
     assert_eq!(node.status().committed, Index(3));
 }
 
-/// Thesis §10.2.2: appends are pipelined up to the window size, and resume when the window has space again
-/// (see `Bug::R14`).
+/// Raft thesis §10.2.2: appends are pipelined up to the window size, and resume when the window has space again (see
+/// `Bug::R14`).
 #[test]
 fn appends_are_pipelined_within_window() {
     let mut node = NodeUnderTest::new_leader();
@@ -287,7 +287,7 @@ fn commit_announcement_is_not_acknowledged() {
     assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
 }
 
-/// Thesis §6.4: a read waits for the no-op of the term, and for a heartbeat round that started after the read
+/// Raft thesis §6.4: a read waits for the no-op of the term, and for a heartbeat round that started after the read
 /// arrived (see `Bug::R4`, `Bug::R9`).
 #[test]
 fn read_waits_for_no_op_and_later_heartbeat_round() {
@@ -339,7 +339,7 @@ fn read_waits_for_no_op_and_later_heartbeat_round() {
     );
 }
 
-/// Paper §7: a snapshot whose last entry is already in the log leaves the log unchanged, including its tail.
+/// Raft paper §7: a snapshot whose last entry is already in the log leaves the log unchanged, including its tail.
 #[test]
 fn snapshot_keeps_matching_log_tail() {
     let mut node = NodeUnderTest::new();

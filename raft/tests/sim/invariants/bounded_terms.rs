@@ -1,4 +1,4 @@
-//! A node increments its term only if a majority would vote for it, or the leader requested it (thesis §9.6). So a
+//! A node increments its term only if a majority would vote for it, or the leader requested it (Raft thesis §9.6). So a
 //! node that cannot send or cannot receive messages cannot inflate terms and depose a leader.
 
 use raft::{Configuration, Term};
@@ -6,7 +6,8 @@ use raft::{Configuration, Term};
 use super::suspects_do_not_count::VoteGrants;
 use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 
-/// Checks a campaign in `term`. `asked` is the term that results from a leader's `TimeoutNow`.
+/// Checks that a pre-vote or a leadership transfer justifies a campaign in `term`. `asked` is the term that results
+/// from a leader's `TimeoutNow`.
 pub(crate) fn check_campaign(
     roll: &MemberRegistry,
     configuration: &Configuration,

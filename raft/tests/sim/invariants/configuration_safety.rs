@@ -1,6 +1,6 @@
-//! Memberships change one at a time, and so that old and new majorities overlap (thesis §4.3). A change takes
-//! effect when it is appended and is reverted on truncation (see `Bug::R5`). A leader makes no change before
-//! it has committed an entry of its term (the single-server change bug, raft-dev 2015; see `Bug::R4`).
+//! Memberships change one at a time, and so that old and new majorities overlap (Raft thesis §4.3). A change takes
+//! effect when it is appended and is reverted on truncation (see `Bug::R5`). A leader makes no change before it has
+//! committed an entry of its term (the single-server change bug, raft-dev 2015; see `Bug::R4`).
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use raft::{Configuration, Entry, Index, Persist, SnapshotMeta, Term};
 use super::super::state_machine::decode_configuration;
 use super::{CheckResult, Violation};
 
-/// The memberships in a node's log since its base, including submitted writes. The last one is in effect.
+/// The memberships in a node's log since its compaction point, including submitted writes. The last one is in effect.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Memberships {
     entries: Vec<(Index, Arc<Configuration>)>,
@@ -80,7 +80,7 @@ impl Memberships {
         Ok(before)
     }
 
-    /// Checks that the membership reported by the core matches its log.
+    /// Checks that the membership reported by the Raft core matches its log.
     pub(crate) fn check_reported_membership(&self, configuration: &Configuration) -> CheckResult {
         if self
             .effective()

@@ -1,11 +1,11 @@
-//! A tick that the core reports as deferrable has no effect. So callers may deliver it later, or together with other
-//! ticks.
+//! A tick that the Raft core reports as deferrable has no effect. So callers may deliver it later, or together with
+//! other ticks.
 
 use raft::Effects;
 
 use super::{CheckResult, Violation};
 
-/// Checks the `effects` of a deferrable tick.
+/// Checks that a tick which the Raft core reported as safe to delay produced no output.
 pub(crate) fn check(node: usize, effects: &Effects) -> CheckResult {
     let Effects {
         send,

@@ -18,7 +18,7 @@ impl DefiniteRejections {
         }
     }
 
-    /// Checks an operation that took effect.
+    /// Checks that an applied operation was not reported to its client as rejected.
     pub(crate) fn check_applied_operation(&self, stamp: u64) -> CheckResult {
         if self.refused.contains_key(&stamp) {
             report_violation(stamp)

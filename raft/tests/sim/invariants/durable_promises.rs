@@ -7,7 +7,7 @@ use raft::{AppendReply, Body, EntryId, Index, Message, NodeId};
 use super::super::disk::Disk;
 use super::{CheckResult, Violation};
 
-/// Checks a message to `to` against the disk of its sender.
+/// Checks that the vote or entries that a message to `to` acknowledges are durable on the sender's disk.
 pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) -> CheckResult {
     let kept = match &message.body {
         Body::Vote(request) => {

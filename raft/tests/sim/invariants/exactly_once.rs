@@ -1,5 +1,5 @@
-//! An operation takes effect at most once, however often it was sent (see `Bug::R16`), and an acknowledged
-//! operation has taken effect (thesis §6.3).
+//! An operation takes effect at most once, however often it was sent (see `Bug::R16`), and an acknowledged operation
+//! has taken effect (Raft thesis §6.3).
 
 use raft::Index;
 
@@ -28,7 +28,7 @@ impl ExactlyOnce {
         }
     }
 
-    /// Checks an operation that is being acknowledged to its client.
+    /// Checks that an operation has taken effect before it is acknowledged to its client.
     pub(crate) fn check_acknowledged(&self, stamp: u64) -> CheckResult {
         if self.effects.contains_key(&stamp) {
             return Ok(());

@@ -7,8 +7,8 @@ use raft::{Index, LogBase, Term};
 use super::state_machine_safety::History;
 use super::{CheckResult, Violation};
 
-/// Checks a node that has become the leader of `term`. `held(index)` looks up its log, including the base. Entries up
-/// to `base` exist only in its state machine.
+/// Checks that the new leader of `term` has all committed entries. `held(index)` looks up its log, including the base.
+/// Entries up to `base` exist only in its state machine.
 pub(crate) fn check(
     history: &History,
     term: Term,
@@ -38,7 +38,7 @@ pub(crate) fn check(
     Err(Violation::new("leader_completeness", text))
 }
 
-/// Checks the first commit of a leader. `entry_term` is the term of the newest committed entry.
+/// Checks that a leader first commits an entry of its own term. `entry_term` is the term of the newest committed entry.
 pub(crate) fn check_first_commit_term(term: Term, entry_term: Term) -> CheckResult {
     if entry_term == term {
         return Ok(());

@@ -1,6 +1,6 @@
-//! A read observes every write that was acknowledged, and everything that another read observed, before it
-//! started (Herlihy and Wing 1990; thesis §6.4; see `Bug::R9`). With a single log and reads that wait for an
-//! index, comparing key versions is enough; no search is needed.
+//! A read observes every write that was acknowledged, and everything that another read observed, before it started
+//! (Herlihy and Wing 1990; Raft thesis §6.4; see `Bug::R9`). With a single log and reads that wait for an index,
+//! comparing key versions is enough; no search is needed.
 
 use raft::Index;
 
@@ -23,13 +23,13 @@ impl ClientObservations {
         *known = (*known).max(version);
     }
 
-    /// Records an index that was exposed by a response.
+    /// Records a log index that a client has observed through a response.
     pub(crate) fn observe_index(&mut self, index: Index) {
         self.index = self.index.max(index);
     }
 }
 
-/// Checks a read index returned by the core. `before` is the state that clients had observed when the read started.
+/// Checks that a read index is not stale. `before` is the state that clients had observed when the read started.
 pub(crate) fn check_read_index(before: &ClientObservations, index: Index) -> CheckResult {
     if index >= before.index {
         return Ok(());
@@ -41,7 +41,7 @@ pub(crate) fn check_read_index(before: &ClientObservations, index: Index) -> Che
     Err(Violation::new("linearizable_reads", text))
 }
 
-/// Checks the key version that a read returns.
+/// Checks that a read does not return a stale version of its key.
 pub(crate) fn check_served_read(before: &ClientObservations, key: u8, version: u64) -> CheckResult {
     let known = before.versions[usize::from(key)];
     if version >= known {

@@ -23,21 +23,21 @@ impl MonotonicCounters {
         }
     }
 
-    /// Checks the term that the core reports.
+    /// Checks that the term has not decreased.
     pub(crate) fn check_term(&mut self, term: Term) -> CheckResult {
         check_monotonic("term", self.term.0, term.0)?;
         self.term = term;
         Ok(())
     }
 
-    /// Checks the token of a submitted write.
+    /// Checks that the sequence numbers of disk writes do not decrease.
     pub(crate) fn check_write_token(&mut self, token: Token) -> CheckResult {
         check_monotonic("token", self.token.0 + 1, token.0)?;
         self.token = token;
         Ok(())
     }
 
-    /// Checks the commit index in the hard state.
+    /// Checks that the commit index in the hard state has not decreased.
     pub(crate) fn check_commit_index(&mut self, commit: Index) -> CheckResult {
         check_monotonic("commit", self.commit.0, commit.0)?;
         self.commit = commit;
@@ -55,7 +55,7 @@ fn check_monotonic(what: &str, from: u64, to: u64) -> CheckResult {
     ))
 }
 
-/// Checks an entry that the core emits to be applied after `previous`.
+/// Checks an entry that the Raft core emits to be applied after `previous`.
 pub(crate) fn check_apply(disk: &Disk, previous: Index, entry: &Entry) -> CheckResult {
     if entry.index() != previous.next() {
         let text = format!("index {} is to be applied after {previous}", entry.index());

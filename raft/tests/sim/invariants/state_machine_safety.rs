@@ -9,7 +9,7 @@ use super::{CheckResult, Violation};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommittedEntry {
     pub(crate) at: LogBase,
-    /// The term of the node that applied it first; the commit happened in this term or before.
+    /// The term of the node that applied the entry first; the commit happened in this term or before.
     pub(crate) seen_in: Term,
     fingerprint: u64,
 }
@@ -61,7 +61,7 @@ impl History {
         }
     }
 
-    /// Checks a state that a node has loaded from a snapshot or recovered from disk.
+    /// Checks that a state loaded from a snapshot or recovered from disk matches the committed history.
     pub(crate) fn check_loaded_state(&self, machine: &StateMachine) -> CheckResult {
         if machine.applied.id == EntryId::default() {
             return Ok(());

@@ -8,11 +8,11 @@ use super::super::disk::Disk;
 use super::state_machine_safety::History;
 use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 
-/// Checks an outgoing message against the disk of its sender.
+/// Checks that a node with possible data loss declares it in an outgoing message, and neither votes nor campaigns.
 pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckResult {
     let says = message.sender.suspicion;
     if disk.mark.suspicion.is_some() && says.is_none() && !disk.is_raising_suspicion {
-        let text = format!("a suspect hides it: {message:?}");
+        let text = format!("a node does not declare its possible data loss: {message:?}");
         return Err(Violation::new("suspects_do_not_count", text));
     }
     let counts = match &message.body {
@@ -21,14 +21,14 @@ pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckRes
         _ => false,
     };
     if says.is_some() && counts {
-        let text = format!("a suspect takes part in an election: {message:?}");
+        let text = format!("a node with data loss takes part in an election: {message:?}");
         return Err(Violation::new("suspects_do_not_count", text));
     }
     Ok(())
 }
 
-/// Checks a node whose suspect state (possible data loss) was cleared: its disk must again contain all
-/// entries that were committed when the corruption was detected (see `Bug::R43`, `Bug::R44`).
+/// Checks a node whose data loss flag was cleared: its disk must again contain all entries that were committed
+/// when the corruption was detected (see `Bug::R43`, `Bug::R44`).
 pub(crate) fn check_suspicion_cleared(
     id: NodeId,
     disk: &Disk,
@@ -77,7 +77,7 @@ impl VoteGrants {
     }
 }
 
-/// Checks the votes of a node that has become the leader of `term`.
+/// Checks that a quorum has voted for the new leader of `term`.
 pub(crate) fn check_elected_by_quorum(
     roll: &MemberRegistry,
     configuration: &Configuration,

@@ -1,4 +1,4 @@
-//! Sends a complete plan as one atomic release.
+//! Sends all planned config changes to the server as one atomic release.
 
 use super::{DesiredConfig, PublishPlan, prepare_publish};
 use crate::{Context, Failure};
@@ -84,7 +84,8 @@ impl PublishPlan {
                     return Err(partial_failure(
                         position,
                         parts.len(),
-                        "the server accepted the first batch but now reports that it has no release API",
+                        "the server accepted the first batch of config changes but now reports that it does not \
+                         support batch publishing",
                     ));
                 }
                 Err(error) if position > 0 && !route.is_dry_run => {
@@ -150,7 +151,7 @@ impl ReleaseBatch<'_> {
         if released.is_some() || *route != ReleaseOptions::default() || !is_alone || changes.len() < 2 {
             return Ok(released);
         }
-        // Version 0.3 has no releases, but can change several configs atomically.
+        // Version 0.3 has no release API, but can change several configs atomically.
         let is_done = context
             .client
             .change_atomically(namespace, &changes, message)

@@ -9,7 +9,7 @@ use domain::model::format_date_time;
 /// One revision of a proposal, as the server describes it.
 pub(super) struct Review {
     pub(super) proposal: Value,
-    /// The contents, one per config; empty if the proposal is closed and its contents were discarded.
+    /// The proposed content of each config; empty if the proposal is closed and its contents were discarded.
     pub(super) texts: Value,
 }
 
@@ -91,7 +91,7 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     text.push_str(&from(&proposed["live"]));
     if let Some(id) = proposed["earlier"]["id"].as_u64() {
         text.push_str(&format!(
-            "\ndiff against proposal {id}, which is scheduled earlier:\n"
+            "\ndiff against proposal {id}, which is scheduled to be published first:\n"
         ));
         text.push_str(&from(&proposed["earlier"]["content"]));
     }
@@ -114,7 +114,7 @@ fn render_attributes(proposed: &Value) -> String {
     lines.collect()
 }
 
-/// Renders the rules of a namespace before and after the proposed change.
+/// Renders the approval rules of a namespace before and after the proposed change.
 fn render_rules(proposal: &Value) -> String {
     let wanted = &proposal["rules"];
     let mut text = format!(
