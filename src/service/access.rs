@@ -156,8 +156,9 @@ impl Access {
         }
     }
 
-    /// Runs the access check of a request that may write. `check` also returns whether the request uses a password
-    /// instead of a token. The result identifies the access data that the check used, for [`Caller::authorization`].
+    /// Runs the access check of a request that may write. `check` also returns whether the request uses a
+    /// password instead of a token. The returned authorization identifies the access control data that the
+    /// check used, for [`Caller::authorization`].
     ///
     /// [`Caller::authorization`]: crate::service::Caller::authorization
     pub(crate) async fn authorize<Refusal, Check>(
@@ -175,8 +176,8 @@ impl Access {
             if requirement == LoginRequirement::Never {
                 return Ok((who, None));
             }
-            // The check reads the access data several times. If the data changed in between, the check may have mixed
-            // revisions.
+            // The check reads the access control data several times. If the data changed in between, the
+            // check may have mixed revisions.
             if directory.revision() == self.state.access_revision() {
                 return Ok((
                     who,
@@ -208,7 +209,7 @@ impl Access {
     /// Authenticates a client. Missing credentials yield [`Identity::Anonymous`]; invalid ones are an error.
     ///
     /// # Errors
-    /// The reason for which the credentials were rejected.
+    /// The credentials are invalid.
     pub async fn identify(
         &self,
         credentials: &Credentials<'_>,
@@ -331,7 +332,7 @@ impl Access {
     pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
             AccessDenied::NotAllowed | AccessDenied::OnlyForApplications => true,
-            // A password was already checked against the leader's state.
+            // Password checks catch up with the leader by themselves, so they are not repeated.
             AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired) => credentials.token.is_some(),
             AccessDenied::NoAdministrator => true,
             AccessDenied::NotLoggedIn

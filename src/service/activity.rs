@@ -21,14 +21,15 @@ use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest};
 use domain::state::Record;
 use engine::error::Result;
 
-/// Maximum time between rows of one AI registry entry that are merged into one change, in milliseconds.
+/// Maximum time between audit log rows of one AI registry entry that are merged into one change, in
+/// milliseconds.
 const MERGE_WINDOW_MS: u64 = 2_000;
 
-/// The search stops after this many consecutive rows that are too old. A few out-of-order rows can come from
-/// a node with a wrong clock.
+/// A search stops after this many consecutive audit log rows that are older than its time range. A few
+/// out-of-order rows can come from a node with a wrong clock.
 const CONSECUTIVE_OLD_ROWS_MAX: usize = 1_000;
 
-/// Number of rows that an export reads at a time.
+/// Number of audit log rows that an export reads at a time.
 const EXPORT_BATCH_SIZE: usize = 1_000;
 
 /// Filter for the activity feed. An empty field matches all rows.
@@ -81,7 +82,7 @@ pub struct ActivityEntry {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct ActivityPage {
     items: Vec<ActivityEntry>,
-    /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
+    /// Cursor for the next page, which starts below this audit log row ID; `None` if there are no more rows.
     next: Option<u64>,
 }
 
@@ -97,8 +98,8 @@ struct ReadScope<'a> {
 }
 
 impl Services {
-    /// Returns the newest matching changes that the caller may read, below the given row number if any. A page may be
-    /// short even though more follow; `next` is set in that case. Blocks the thread.
+    /// Returns the newest matching changes that the caller may read, below the given audit log row ID if any.
+    /// A page may be short even though more follow; `next` is set in that case. Blocks the thread.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -111,7 +112,8 @@ impl Services {
     ) -> Result<ActivityPage> {
         let mut sight = ReadScope::for_caller(permissions);
         let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
-        // The rows of one change are consecutive. The filter is applied once all of them have been read.
+        // The audit log rows of one change are consecutive. The filter is applied once all of them have been
+        // read.
         let mut open: Option<ActivityEntry> = None;
         let read = self.configs.state.for_each_audit_row(below, |number, record| {
             let is_older = wanted.audit.from_ms.is_some_and(|from| record.at_ms < from);
@@ -148,7 +150,7 @@ impl Services {
     /// Writes all changes of [`Services::activity`], as one line of JSON each.
     ///
     /// # Errors
-    /// Reading from storage fails, or `out` fails.
+    /// Reading from storage fails, or writing to `out` fails.
     pub fn export_activity(
         &self,
         permissions: &CallerPermissions,
@@ -246,7 +248,8 @@ impl Services {
         Ok(newest.items.first().and_then(|row| of(&row.attributes)))
     }
 
-    /// Whether a non-administrator may see a row. `name` is the name of the row's AI registry entry.
+    /// Whether a non-administrator may see an audit log row. `name` is the name of the row's AI registry
+    /// entry.
     fn is_row_visible(
         &self,
         sight: &mut ReadScope<'_>,
@@ -277,7 +280,8 @@ impl Services {
                 let stored =
                     Record::parse_proposal_number(target).map(|(id, _)| self.configs.state.proposal(id));
                 match stored.transpose().map_err(table_read_error)?.flatten() {
-                    // The reason of a proposal may mention any of its configs.
+                    // A proposal's reason may mention any config in it, so visibility depends on all of these
+                    // configs.
                     Some(proposal) => {
                         let is_read =
                             |one: &Resource<'_>| sight.configs.is_visible(one) || sight.ai.is_visible(one);
@@ -312,7 +316,7 @@ impl ReadScope<'_> {
 }
 
 impl ActivityEntry {
-    /// Merges the preceding row into this change, if it belongs to the same change of the same entry.
+    /// Merges the preceding audit log row into this feed entry, if both describe the same AI registry change.
     fn merge(&mut self, before: &ActivityEntry) -> bool {
         let (own, other) = (&self.row, &before.row);
         let is_near = own.at_ms.abs_diff(other.at_ms) <= MERGE_WINDOW_MS;
@@ -374,8 +378,8 @@ fn version_from_config_key(key: &ConfigKey, name: &str) -> Option<String> {
     version.map(str::to_owned)
 }
 
-/// Returns the action name for a change of an AI registry config. Tools and resources are also removed when a version
-/// is released again without them.
+/// Returns the action name for a change of an AI registry config. The tool and resource configs of an MCP
+/// server are also removed when a version is released again without them.
 fn ai_action(key: &ConfigKey, is_removed: bool) -> &'static str {
     let is_deleted = is_removed && ![mcp::MCP_TOOLS_GROUP, mcp::MCP_RESOURCES_GROUP].contains(&key.group());
     match (StoredKind::from_config_group(key.group()), is_deleted) {

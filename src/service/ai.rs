@@ -47,7 +47,7 @@ pub struct AiRegistry {
     pub mcp: Arc<McpServers>,
     /// Prompts and skills.
     pub resources: Arc<AiResources>,
-    /// Storage and permission checks shared by all parts.
+    /// Storage and permission checks shared by agents, MCP servers, prompts and skills.
     pub store: AiStore,
     readiness: Arc<Readiness>,
 }

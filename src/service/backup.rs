@@ -157,7 +157,7 @@ impl Backups {
     /// Writes a backup. Blocks on disk I/O and on `out`.
     ///
     /// # Errors
-    /// `out` fails, or reading from storage fails.
+    /// Writing to `out` fails, or reading from storage fails.
     pub fn write(&self, is_current: bool, scope: BackupScope, out: impl io::Write) -> io::Result<()> {
         self.state.write_backup(out, scope, |point, feature_level| {
             let manifest = Manifest {

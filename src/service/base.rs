@@ -1,4 +1,4 @@
-//! The infrastructure that all use cases share: the caller, the log, and the state of this node.
+//! The infrastructure that all use cases share: the caller, the Raft log, and the state of this node.
 
 pub(super) mod bugs;
 pub mod caller;

@@ -97,7 +97,7 @@ impl RedirectTarget {
     }
 }
 
-/// Implemented by the adapter that holds the connections.
+/// Access to the client connections, implemented by the gRPC adapter.
 pub trait ClientConnections: Debug + Send + Sync {
     /// Number of connected clients.
     fn count(&self) -> usize;
@@ -129,7 +129,7 @@ pub struct Clients {
     metrics: Arc<Metrics>,
     /// Runs client work that must outlive the connection.
     pub tasks: Shutdown,
-    /// Set by the adapter that holds the connections.
+    /// The client connections, set by the gRPC adapter.
     connected: OnceLock<Arc<dyn ClientConnections>>,
     /// Counts the requests of each client.
     pub request_stats: Arc<ClientRequestStats>,
@@ -137,7 +137,7 @@ pub struct Clients {
     pub admission: Arc<Admission>,
     /// The rate limits that operators have set.
     pub limits: Limits,
-    /// Bounds searches, exports and downloads.
+    /// Limits the concurrency and memory of searches, exports and downloads.
     pub expensive_reads: Arc<ExpensiveReadLimiter>,
     /// Recently closed connections.
     pub recent_disconnects: RecentDisconnects,

@@ -41,7 +41,7 @@ pub struct Cluster {
     metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// Notices about deadlines that require operator action.
+    /// Warnings that require operator action, such as expiring certificates.
     pub notices: Notices,
     /// Comparison of this node's state with that of other members.
     consistency: ConsistencyCheck,
@@ -77,7 +77,7 @@ impl Cluster {
         }
     }
 
-    /// See [`Readiness::run`].
+    /// Catches up with the leader after startup; see [`Readiness::run`].
     pub async fn catch_up_after_start(&self, committed: Index) {
         self.readiness
             .run(self.log.consensus(), self.log.write_timeout(), committed)

@@ -71,7 +71,7 @@ impl ServedVersion {
         }
     }
 
-    /// The content.
+    /// Content of the served config version.
     pub fn content(&self) -> &bytes::Bytes {
         match self {
             ServedVersion::Formal(entry) => &entry.content,
@@ -95,7 +95,7 @@ pub struct Configs {
     pub history: ConfigHistoryReader,
     /// Listener queries for operators.
     pub listeners: ConfigListenerReports,
-    /// Commits every change.
+    /// The release pipeline, which commits every config change.
     pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
     pub quotas: Quotas,
@@ -141,10 +141,10 @@ impl Configs {
         }
     }
 
-    /// See [`ReplicatedLog::catch_up`].
+    /// Waits until local config reads see every write that was acknowledged before this call.
     ///
     /// # Errors
-    /// Same as the underlying call.
+    /// No leader with a quorum responded in time.
     pub async fn catch_up(&self) -> Result<()> {
         self.log.catch_up().await
     }
@@ -438,7 +438,7 @@ impl Configs {
     /// error. Like [`Configs::search`], this may scan every config of a namespace.
     ///
     /// # Errors
-    /// The first error of `found`.
+    /// `found` returns an error.
     pub fn for_each_config<E>(
         &self,
         query: &Query,
@@ -476,9 +476,9 @@ fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()
     }
 }
 
-/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not exist; Dubbo
-/// sends `0` for that purpose. The condition is expressed as an MD5 that no known content has, and is checked when the
-/// command is applied, so only one of two such publishes succeeds.
+/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not
+/// exist; Dubbo sends `0` for that purpose. That precondition is expressed as an MD5 that no known content
+/// has, and is checked when the command is applied, so only one of two such publishes succeeds.
 fn cas_precondition(cas_md5: &str) -> PublishPrecondition {
     PublishPrecondition::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
 }

@@ -18,7 +18,7 @@ use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, ServiceCounts};
 
-/// Maximum number of callers that are analysed; all are counted.
+/// Maximum number of a service's subscribers whose dependencies are analysed; the rest are only counted.
 const CALLERS_MAX: usize = 1_000;
 
 /// Maximum number of connections and addresses in a peer query. The configs and called services of additional
@@ -28,7 +28,7 @@ const QUERIED_CLIENTS_MAX: usize = 2_000;
 /// Maximum size of the names in a node's response, in bytes. Additional names are omitted.
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
-/// Maximum length of each list in the result.
+/// Maximum length of each list in a service dependency report.
 const LISTED_MAX: usize = 200;
 
 /// Maximum number of addresses that are listed per application.
@@ -165,10 +165,10 @@ impl Services {
         own
     }
 
-    /// Handles [`PeerQuery::Links`].
+    /// Returns the services and configs that these local clients use, for [`PeerQuery::Links`].
     pub(super) fn local_client_dependencies(&self, wanted: &DependencyQuery) -> Vec<ClientDependencies> {
         let named = |id: &str| wanted.connections.contains(id);
-        // The other connections of a process have the same address.
+        // Match by address too, to find the other connections of the same client process.
         let mut addresses = wanted.addresses.clone();
         addresses.extend(
             self.clients

@@ -15,7 +15,7 @@ use engine::settings;
 use engine::shutdown::Shutdown;
 use engine::zone::Lookup;
 
-/// Maximum number of services that are listed as differing from another one only in case.
+/// Maximum number of listed DNS name conflicts (services whose names differ only in case).
 const CASE_CONFLICTS_MAX: usize = 10;
 
 /// Resolves DNS names to services. Exists only on a node with a DNS port.
@@ -25,7 +25,7 @@ pub struct Dns {
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
     pub(super) counters: Arc<metrics::DnsMetrics>,
-    /// The namespaces that are served unless [`DnsMetrics::serves_no_namespace`].
+    /// The namespaces that are served unless [`Dns::serves_no_namespace`].
     namespaces: Namespaces,
     access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
@@ -40,7 +40,7 @@ pub struct ServiceDnsNames {
     pub name: Result<String, DnsNameError>,
     /// The fully qualified name with group and namespace, if any. Always a valid host name.
     pub full_name: Option<String>,
-    /// The service that the shortest name resolves to instead.
+    /// The service that the shortest name resolves to instead of this one, if any.
     pub shadowed_by: Option<ServiceKey>,
     /// Some of the services whose names differ from this one only in case.
     pub case_conflicts: Vec<ServiceKey>,
@@ -101,7 +101,7 @@ impl Dns {
         self.readiness.is_current() && self.registry.discovery.readiness() == discovery::Readiness::Ready
     }
 
-    /// Whether a starting node may already serve this entry. It serves the same services as over gRPC.
+    /// Whether a starting node may already serve this DNS entry. It serves the same services as over gRPC.
     fn can_serve_during_startup(&self, entry: &DnsEntry) -> bool {
         match entry {
             _ if self.readiness.is_loading() => false,

@@ -5,8 +5,8 @@
 //! * Replication from another site: the remote registry is an rnacos cluster, of which this one keeps read-only copies
 //!   (`site`).
 //!
-//! The replicated state contains the sync task and its sync state. `domain::follow` makes all decisions. The leader
-//! executes them ([`run`]) in these loops:
+//! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all
+//! decisions. The leader executes them ([`run`]) in these loops:
 //!
 //! | loop | purpose |
 //! |---|---|
@@ -75,22 +75,22 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
-/// The sync task and its progress.
+/// Manages syncing with a remote registry, and reports its progress.
 #[derive(Debug)]
 pub struct RegistrySync {
     log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    /// Wakes the sync loops.
+    /// Wakes the registry sync loops.
     changes: Arc<LocalChanges>,
-    /// The latest task and report that this node has read, for metrics.
+    /// The latest registry sync task and progress report that this node has read, for metrics.
     cached_task: Mutex<Option<(SyncTask, SyncReport)>>,
-    /// Logs failures to read the task and its sync state.
+    /// Logs failures to read the registry sync task from storage.
     task_failures: FailureLog,
     state_failures: FailureLog,
 }
 
-/// Status of the sync task, for operators.
+/// Status of the registry sync task, for operators.
 #[derive(Debug, Serialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -103,7 +103,7 @@ pub struct SyncStatus {
     pub url: Box<str>,
     /// User name at the remote registry.
     pub user: Box<str>,
-    /// Phase of the sync: `running`, `paused` or `finish`.
+    /// Phase of the registry sync: `running`, `paused` or `finish`.
     pub phase: &'static str,
     /// The side that wins if both have changed a config: `theirs` (the remote registry) or `ours` (this cluster).
     pub decides: &'static str,
@@ -113,26 +113,27 @@ pub struct SyncStatus {
     pub is_read_only: bool,
     /// Whether configs that the remote registry can decrypt are stored as plain text.
     pub decrypts: bool,
-    /// Whether the sync has paused because the cluster ID of the other site has changed, probably after a restore from
-    /// a backup.
+    /// Whether the registry sync has paused because the cluster ID of the remote site has changed, probably
+    /// after a restore from a backup.
     pub is_restored: bool,
-    /// Time since the last full comparison of both sides, in milliseconds; `None` before the first one.
+    /// Time since the last full comparison of both registries, in milliseconds; `None` before the first one.
     pub lag_ms: Option<i64>,
     /// Whether the remote registry has been unresponsive for so long that the instances synced from it may be stale.
     pub is_stale: bool,
-    /// Progress of the sync.
+    /// Progress of the registry sync.
     #[serde(flatten)]
     pub report: SyncReport,
-    /// Config conflicts that were resolved in favour of one side. The overwritten content is in the history.
+    /// Config conflicts that were resolved in favour of one registry. The overwritten content is in the
+    /// history.
     pub lost: Vec<OverwrittenContent>,
-    /// Persistent instances that both sides have changed, each with its service.
+    /// Persistent instances that both registries have changed, each with its service.
     pub instance_conflicts: Vec<String>,
-    /// Whether the task began with a sync base (the last state known to be equal on both sides). Without one, any
-    /// difference at the start counts as a conflict.
+    /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
+    /// the two registries counts as a conflict.
     pub has_base: bool,
 }
 
-/// Content that was overwritten by the other side in a conflict.
+/// Config content that was overwritten with the other registry's version in a sync conflict.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -148,7 +149,7 @@ pub struct OverwrittenContent {
 }
 
 impl RegistrySync {
-    /// Creates the sync service.
+    /// Creates the registry sync service.
     pub fn new(shared: &SharedDependencies, changes: Arc<LocalChanges>) -> RegistrySync {
         RegistrySync {
             log: shared.log.clone(),
@@ -156,15 +157,16 @@ impl RegistrySync {
             node: Arc::clone(&shared.node),
             changes,
             cached_task: Mutex::default(),
-            task_failures: FailureLog::new("reading the sync task"),
-            state_failures: FailureLog::new("reading the sync state"),
+            task_failures: FailureLog::new("reading the registry sync task"),
+            state_failures: FailureLog::new("reading the registry sync state"),
         }
     }
 
-    /// Pauses, resumes or ends the sync. Resuming accepts a remote site that was restored from a backup.
+    /// Pauses, resumes or ends the registry sync. Resuming accepts a remote site that was restored from a
+    /// backup.
     ///
     /// # Errors
-    /// There is no task, or the Raft write fails.
+    /// There is no registry sync task, or the Raft write fails.
     pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
         let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
@@ -173,7 +175,7 @@ impl RegistrySync {
         self.apply_sync_edit(SyncEdit::SetPhase(phase), caller).await
     }
 
-    /// Confirms the removals that are awaiting operator confirmation.
+    /// Confirms the deletions that the registry sync is holding back for operator confirmation.
     ///
     /// # Errors
     /// Same as [`RegistrySync::set_phase`].
@@ -181,7 +183,8 @@ impl RegistrySync {
         self.apply_sync_edit(SyncEdit::Confirm, caller).await
     }
 
-    /// Clears the list of overwritten contents. They remain in the history.
+    /// Clears the list of config contents that were overwritten in sync conflicts. They remain in the
+    /// history.
     ///
     /// # Errors
     /// Same as [`RegistrySync::set_phase`].
@@ -193,8 +196,8 @@ impl RegistrySync {
         self.store_sync_records(notes).await
     }
 
-    /// The task and its progress; `None` if there is no sync task. Reads from storage, so call it from a
-    /// blocking thread.
+    /// The registry sync task and its progress; `None` if there is none. Reads from storage, so call it from
+    /// a blocking thread.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -254,7 +257,7 @@ impl RegistrySync {
         read.map_err(table_read_error)
     }
 
-    /// The task and the newest report.
+    /// The registry sync task and its latest progress report.
     fn task_and_report(&self) -> Result<Option<(SyncTask, SyncReport)>> {
         let found = self.state.sync_task_with_report().map_err(table_read_error)?;
         let found = found.map(|(task, report)| (task, SyncReport::from_stored(&report)));
@@ -273,7 +276,7 @@ impl RegistrySync {
         }
     }
 
-    /// Stores or deletes any number of sync records.
+    /// Stores or deletes any number of last-synced records.
     async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
             self.apply_sync_edit(SyncEdit::PutRecords(part.to_vec()), &Caller::registry_sync())
@@ -292,7 +295,7 @@ impl RegistrySync {
         // Omit the lag metric when no sync is running, so that no alert fires.
         let lag_s = match &seen {
             Some((task, report)) if task.phase == SyncPhase::Running => {
-                // Before the first comparison, the lag is the time since the task started.
+                // Before the first comparison, the lag is the time since the registry sync task started.
                 let lag_ms = report.lag_ms(now_ms).unwrap_or(now_ms - report.since_ms);
                 lag_ms as f64 / 1_000.0
             }

@@ -36,9 +36,10 @@ pub use self::watchable::Watchable;
 
 /// Maximum number of patterns for a connection (docs/reference/limits.md, "Names and sizes").
 pub const PATTERNS_MAX: usize = 20;
-/// Maximum number of names in a batch.
+/// Maximum number of config or service names in one fuzzy watch push.
 const BATCH_SIZE: usize = 20;
-/// Maximum number of names that are accepted from a client for a pattern. Additional ones are ignored.
+/// Maximum number of already known names that a client may send with a fuzzy watch pattern. Additional ones
+/// are ignored.
 const CLIENT_NAMES_MAX: usize = 2 * MATCHES_MAX;
 /// Maximum number of attempts to search for the matches of a pattern, if concurrent changes keep invalidating the
 /// result.
@@ -64,11 +65,11 @@ struct PatternRequests<K> {
 
 #[derive(Debug)]
 struct RequestedPattern<K> {
-    /// The client's request, until the sending task has taken it.
+    /// The client's watch request, until the push task picks it up.
     request: Option<PatternWatchRequest<K>>,
     /// The names that the client may see.
     visible: VisibilityFilter,
-    /// True if the sending task has not yet picked up `visible`.
+    /// True if the visibility filter has changed and the push task has not picked it up yet.
     is_changed: bool,
 }
 
@@ -102,14 +103,14 @@ pub enum PatternWatchResult {
     TooMany,
 }
 
-/// Sends pushes about patterns to a client.
+/// Sends fuzzy watch notifications to a client.
 pub trait FuzzyPusher: Sized {
     /// Sends a push when the future is first polled. Completes with true if the client has acknowledged it.
     fn send_notification(&self, push: FuzzyNotice)
     -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
-/// A push about a pattern.
+/// A fuzzy watch notification for a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FuzzyNotice {
     /// One batch of the diff between the names that the client knew and the existing ones.
@@ -128,12 +129,12 @@ pub enum FuzzyNotice {
         /// The watched pattern.
         pattern: Arc<str>,
     },
-    /// A name was created (true) or deleted.
+    /// A config or service was created (true) or deleted.
     Change(String, bool),
 }
 
 impl Services {
-    /// Registers a connection without patterns.
+    /// Creates the empty fuzzy watch state of a connection.
     pub fn open_fuzzy_watch<K: Watchable>(&self) -> FuzzyWatch<K> {
         FuzzyWatch::new(K::push(self))
     }
@@ -235,7 +236,7 @@ impl Services {
         }
     }
 
-    /// Processes new requests and changes.
+    /// Processes a connection's new fuzzy watch requests and pending changes.
     async fn process_updates<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
@@ -306,8 +307,8 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         }
     }
 
-    /// Registers a pattern before anything is compared. True if its matches must be searched for; `None` if there are
-    /// too many patterns.
+    /// Registers a fuzzy watch pattern, before its matches are compared with the client's. True if its
+    /// matches must be searched for; `None` if there are too many patterns.
     fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: VisibilityFilter) -> Option<bool> {
         let mut wanted = self.lock_requests();
         if !wanted.patterns.contains_key(text) && wanted.patterns.len() >= PATTERNS_MAX {
@@ -405,23 +406,24 @@ impl<K: GroupedKey> Drop for FuzzyWatch<K> {
     }
 }
 
-/// Subject of a push.
+/// Identifies a queued fuzzy watch push.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum FuzzyPushKey<K> {
-    /// A batch of a synchronisation: the pattern, the number of the synchronisation, and that of the batch.
+    /// One batch of a diff sync: the pattern, the sync ID, and the batch index.
     Batch(Arc<str>, u64, usize),
-    /// The end of a synchronisation.
+    /// The notification that the diff sync of a pattern is complete.
     Finish(Arc<str>, u64),
-    /// A name that was created or deleted.
+    /// A config or service that was created or deleted.
     Change(K),
 }
 
-/// Tracks what a client knows and what must be sent to it. Uses a clock only for retries.
+/// Tracks which matching names a fuzzy watch client knows, and which pushes it is owed. Uses a clock only for
+/// retries.
 #[derive(Debug)]
 struct FuzzyNotifier<K> {
     patterns: BTreeMap<Arc<str>, PatternState<K>>,
     outbox: Outbox<FuzzyPushKey<K>>,
-    /// Number of synchronisations so far.
+    /// Number of diff syncs started so far; used to assign their IDs.
     syncs: u64,
     /// Nothing is sent before this node has applied everything that was visible at this point in time.
     read_point: Option<ReadPoint>,
@@ -434,7 +436,7 @@ struct PatternState<K> {
     visible: VisibilityFilter,
     /// Names that the client knows, because it has sent them or acknowledged a push.
     keys: BTreeSet<K>,
-    /// The synchronisation in progress, if any.
+    /// The diff that is being sent to the client for this pattern, if any.
     sync: Option<PatternDiffSync<K>>,
 }
 
@@ -544,8 +546,8 @@ impl<K: Watchable> FuzzyNotifier<K> {
         }
     }
 
-    /// Builds the push for a subject from the current state, with the names that it reports. `None` if the watch has
-    /// ended or was replaced, or if the client may no longer read the name.
+    /// Builds the push for a queued key from the current state, with the names that it reports. `None` if the
+    /// watch has ended or was replaced, or if the client may no longer read the name.
     fn build_notice(
         &self,
         subject: &FuzzyPushKey<K>,

@@ -42,10 +42,11 @@ pub struct ImportOptions {
     pub overwrites: bool,
     /// Message for the history of each config.
     pub message: String,
-    /// The registry for which the import records a sync base (the last state known to be equal on both sides); `None`
-    /// for a source that is not a registry, such as a zip file.
+    /// The registry for which the import records the last-synced state; `None` for a source that is not a
+    /// registry, such as a zip file.
     pub registry: Option<RegistryId>,
-    /// Whether local changes since the sync base was recorded are treated like any other difference.
+    /// Whether to ignore the last-synced state, so that local changes since the last sync are treated like
+    /// any other difference.
     pub ignores_base: bool,
     /// The caller, including whether this is a dry run.
     pub caller: Caller,
@@ -62,7 +63,8 @@ pub(super) enum ImportStep {
 }
 
 impl ImportOptions {
-    /// The step for an item. `differences` is `None` if the item does not exist locally, and empty if it is identical.
+    /// Decides whether to write or skip an imported item. `differences` is `None` if the item does not exist
+    /// locally, and empty if it is identical.
     pub(super) fn decide_step(&self, differences: Option<String>) -> ImportStep {
         match differences {
             None => ImportStep::Write(Outcome::Created),
@@ -107,7 +109,7 @@ pub struct Importer {
     pub registry: Arc<ServiceRegistry>,
     /// Imports prompts and skills.
     pub resources: Arc<AiResources>,
-    /// Stores the sync base.
+    /// Stores the last-synced state of the imported items.
     pub follow: Arc<RegistrySync>,
 }
 
@@ -161,7 +163,7 @@ impl Importer {
         Ok(done)
     }
 
-    /// The MD5 that the sync base would record for the local version; `None` if there is none.
+    /// MD5 of the local version of an item, as recorded in the last-synced state; `None` if there is none.
     fn local_md5(&self, about: &SyncKey) -> Option<Md5> {
         match about {
             SyncKey::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
@@ -177,7 +179,7 @@ impl Importer {
         }
     }
 
-    /// Imports items, each with its sync base entry.
+    /// Imports items, each with its last-synced state.
     async fn import_all(
         &self,
         items: Vec<(Item, Option<BaseMd5s>)>,
@@ -286,7 +288,8 @@ impl Importer {
                     .await
                     .map(|()| Outcome::Created.into())
                 {
-                    // Without a namespace entry, its configs would be visible only to users who know the ID.
+                    // Create the namespace with its ID as its name; without it, its configs would be visible
+                    // only to users who know the ID.
                     Err(Error::NamespaceIllegal(reason)) if name != id => {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)

@@ -1,4 +1,5 @@
-//! Distributed locks: lock requests, and the expiry of leases, waits and offers.
+//! Distributed locks: lock requests, and the expiry of leases, waits, and offers (reservations of a free lock
+//! for the next waiter).
 //!
 //! The locks themselves are part of the replicated state. [`AppliedLocks`] tracks their changes and records when this
 //! node applied each step (a lease, a wait, or an offer of a free lock to a waiting client). Only the leader expires a
@@ -25,7 +26,7 @@ use engine::error::{Error, Result};
 /// Time for which a free lock is reserved for the first waiting client, before it is offered to the next one.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Additional time after which a waiting client is removed if it has not ended its wait itself.
+/// Grace period after its wait timeout before a client is removed from a lock's wait queue.
 const WAIT_GRACE: Duration = Duration::from_secs(10);
 
 /// Handles lock requests.
@@ -55,7 +56,7 @@ struct LockTable {
 #[derive(Debug)]
 struct TrackedLock {
     lock: Arc<Lock>,
-    /// When this node applied each lease, wait or offer that can expire, by log index.
+    /// When this node applied each expirable lease, wait or reservation of this lock, by log index.
     applied_at: HashMap<u64, Instant>,
 }
 
@@ -81,7 +82,7 @@ impl Locks {
     /// # Errors
     /// The Raft write fails.
     pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
-        self.log.require_feature(Feature::Locks, "locks need")?;
+        self.log.require_feature(Feature::Locks, "locks")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
             Outcome::Lock(response) => Ok(response),
             other => Err(unexpected_outcome_error(other)),
@@ -117,7 +118,7 @@ impl TrackedLock {
         TrackedLock { lock, applied_at }
     }
 
-    /// Log indexes of the leases, waits and offers that have expired.
+    /// Log indexes of this lock's leases, waits and reservations that have expired.
     fn expired_leases_and_waits(&self, now: Instant) -> impl Iterator<Item = u64> {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
@@ -153,7 +154,7 @@ impl AppliedLocks {
         Ok(Arc::new(locks))
     }
 
-    /// Applies changes of the replicated state. Called on the applier's thread, in log order.
+    /// Applies changes of the replicated state. Called on the Raft apply thread, in log order.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -206,7 +207,7 @@ impl AppliedLocks {
         }
     }
 
-    /// See [`Locks::wait_for_offers`].
+    /// Waits for free locks and returns each with the waiting client to notify.
     async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
         loop {
             let offered = self.offered.notified();
@@ -229,8 +230,8 @@ impl AppliedLocks {
         unannounced.filter_map(first).collect()
     }
 
-    /// At most `count` expired steps: leases that were not renewed, waits that were not ended, and offers that were not
-    /// accepted.
+    /// At most `count` expired lock entries: unrenewed leases, timed-out waits, and reservations that the
+    /// next waiter did not claim.
     pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
         let (now, known) = (clock::now(), self.lock_table());
         let over = known.locks.iter();

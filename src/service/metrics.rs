@@ -13,6 +13,6 @@ pub struct Metrics {
     pub grpc: Arc<GrpcMetrics>,
     /// Whether the metrics page is enabled.
     pub is_enabled: bool,
-    /// Number of lines that the text log has dropped so far.
+    /// Number of lines that the server log has dropped so far.
     pub log_lines_dropped: fn() -> u64,
 }

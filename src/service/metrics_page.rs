@@ -79,7 +79,7 @@ impl Services {
         Some(page.finish())
     }
 
-    /// The numbers of configs, gray versions and namespaces.
+    /// Renders the numbers of configs, gray versions and namespaces.
     fn render_config_metrics(&self, page: &mut Page) {
         page.add_integer(&names::CONFIGS, &[], self.configs.state.config_count() as u64);
         page.add_integer(

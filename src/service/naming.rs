@@ -154,8 +154,8 @@ impl NewInstance<'_> {
 pub struct Deregistration {
     /// The instance's address and cluster. If it is not in this cluster, all other clusters are searched.
     pub endpoint: Endpoint,
-    /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it is wrong, nothing
-    /// happens, as observed in Nacos.
+    /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it does not
+    /// match the instance, the deregistration is ignored, as observed in Nacos.
     pub kind: Option<Kind>,
 }
 
@@ -215,9 +215,9 @@ pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter
 #[derive(Debug)]
 pub struct ServiceRegistry {
     log: ReplicatedLog,
-    /// The running registry.
+    /// The in-memory service registry of this node.
     pub(super) discovery: Arc<Discovery>,
-    /// Runtime switches.
+    /// Runtime naming switches (Nacos `SwitchDomain`).
     switch_store: Arc<SwitchStore>,
     /// Whether replicated data may be served.
     readiness: Arc<LogReadiness>,

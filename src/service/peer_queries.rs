@@ -86,7 +86,7 @@ pub(super) enum PeerQuery {
         group: String,
         /// Data ID of the config.
         data_id: String,
-        /// Kind of the rule.
+        /// Kind of the gray rule.
         kind: String,
         /// Expression of the gray rule.
         expression: String,
@@ -106,9 +106,9 @@ pub(super) enum PeerQuery {
         /// `ip:port` of the node to which the other clients are redirected. Without it, each client chooses a node.
         to: Option<String>,
     },
-    /// Digests of the state after these log entries. Returns `StateDigests`.
+    /// Digests of the replicated state after these log entries. Returns `StateDigests`.
     Points {
-        /// Indices of the entries.
+        /// Indices of the Raft log entries.
         at: Vec<u64>,
     },
     /// The requests that would be rejected if logins were required. Returns a list.
@@ -145,21 +145,21 @@ pub(super) enum PeerQuery {
         /// ID of the client.
         id: String,
     },
-    /// Records console logouts, each with its session number and the expiry of its last token as Unix time in seconds.
-    /// Returns null.
+    /// Records console logouts, each with its session ID and the expiry of its last token as Unix time in
+    /// seconds. Returns null.
     EndLogins {
         /// The sessions that were logged out.
         logins: Vec<(u64, u64)>,
     },
     /// The console sessions that were logged out. Returns a list as in [`PeerQuery::EndLogins`].
     EndedLogins {},
-    /// Dismisses a lost service. Returns null.
+    /// Dismisses the report that a service has lost all instances. Returns null.
     DismissLost(NamedService),
     /// Removes the instances that the node keeps because their proxy has failed. Returns their number.
     DropKept {},
     /// The connections that closed around a given time. Returns a list.
     Departed {
-        /// The time, as Unix time in milliseconds.
+        /// Approximate disconnect time, as Unix time in milliseconds.
         at_ms: i64,
         /// Selects the connections that had registered an instance of this service.
         service: Option<NamedService>,
@@ -270,8 +270,8 @@ pub(super) struct DependencyQuery {
 pub struct ClientMetricsRequest {
     /// Address of the clients: the one that they report, or that of the connection.
     pub ip: String,
-    /// Keys of the queried config (`dataId+group+namespace`), in each spelling that a client may use. If empty, clients
-    /// report only about themselves.
+    /// Keys of the queried config (`dataId+group+namespace`), in each form that a client may use. If empty,
+    /// clients report only about themselves.
     pub keys: Vec<String>,
 }
 
@@ -279,7 +279,7 @@ pub struct ClientMetricsRequest {
 #[derive(Clone, Debug)]
 pub struct PeerQuerier {
     consensus: Handle,
-    /// Knows which members this node is connected to.
+    /// Tracks which members this node is connected to.
     discovery: Arc<Discovery>,
     /// Identity and token for calls to other nodes.
     pub(super) credentials: Credentials,
@@ -408,7 +408,7 @@ pub(super) fn encode_json(value: &impl Serialize) -> Option<Bytes> {
 async fn query(credentials: Credentials, member: &Member, question: Bytes) -> Option<Bytes> {
     match call_member(&credentials, member, &Call::Query(question), PEER_QUERY_TIMEOUT).await? {
         CallReply::Answer(response) => Some(response),
-        // The member probably runs an older version.
+        // Treat any other reply as no response: the member probably runs an older version.
         _ => None,
     }
 }

@@ -32,11 +32,12 @@ const COMMENT_BYTES_MAX: usize = 4_096;
 const COMMENTS_PER_USER_MAX: usize = 50;
 /// Number of comments on a proposal beyond which only its author, and users who may publish it, can add more.
 const READER_COMMENTS_MAX: usize = 80;
-/// Maximum length of the patterns in a rule, in bytes.
+/// Maximum length of the patterns in an approval rule, in bytes.
 const PATTERN_BYTES_MAX: usize = 256;
 /// Maximum number of approvals that a rule may require.
 const APPROVALS_MAX: u32 = 10;
-/// Number of proposals whose contents are prepared concurrently. Preparing parses configs and unpacks skills.
+/// Number of proposals whose contents are rendered for review concurrently. Rendering parses configs and
+/// unpacks skills.
 const REVIEW_CONCURRENCY: usize = 2;
 
 /// The proposals of the cluster.
@@ -63,9 +64,9 @@ impl Proposals {
         }
     }
 
-    /// Applies an edit to a proposal, and returns its number. Users who may read a config may propose changes to it,
-    /// comment, and revise or withdraw their own proposals. Everything else requires write permission, and rules
-    /// require an administrator. [`ScheduledTime::is_guarded`] is set here.
+    /// Applies an edit to a proposal, and returns its ID. Users who may read a config may propose changes to
+    /// it, comment, and revise or withdraw their own proposals. Everything else requires write permission,
+    /// and rules require an administrator. [`ScheduledTime::is_guarded`] is set here.
     ///
     /// # Errors
     /// The edit is rejected, some nodes do not support it yet, or the Raft write fails.
@@ -109,10 +110,10 @@ impl Proposals {
             });
         }
         validate_edit(change)?;
-        self.log.require_feature(Feature::Proposals, "proposals need")?;
+        self.log.require_feature(Feature::Proposals, "proposals")?;
         if change.resource.is_some() {
             self.log
-                .require_feature(Feature::AiProposals, "proposals for prompts and skills need")?;
+                .require_feature(Feature::AiProposals, "proposals for prompts and skills")?;
         }
         let known = match change.edit.target_id_and_revision() {
             (Some(id), _) => Some(self.require_proposal(id).await?),
@@ -127,7 +128,7 @@ impl Proposals {
                 .await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
-            // The permissions were checked for the contents of this revision.
+            // Require the current proposal revision, because the permissions were checked for its contents.
             known
                 .check_open_revision(change.edit.target_id_and_revision().1)
                 .map_err(rejection_error)?;
@@ -248,7 +249,7 @@ impl Proposals {
         }
     }
 
-    /// Rejects a scheduled time for the proposal `id` that is known to fail.
+    /// Rejects a publish time for the proposal `id` if publishing is already known to fail at that time.
     async fn prepare_schedule(
         &self,
         caller: &Caller,
@@ -278,8 +279,8 @@ impl Proposals {
                  published",
                 other.id
             ))),
-            // Each version of an MCP server or agent includes a list of all versions, from which the other proposal's
-            // version would be missing.
+            // Two scheduled proposals for one MCP server or agent conflict: each rewrites its version list,
+            // which would omit the version of the other.
             Some(other)
                 if other
                     .configs
@@ -295,7 +296,7 @@ impl Proposals {
             }
             Some(_) => self.log.require_feature(
                 Feature::ProposalChecks,
-                "multiple scheduled changes to one config need",
+                "multiple scheduled changes to one config",
             ),
             None => Ok(()),
         }
@@ -327,7 +328,7 @@ impl Proposals {
 
     fn check_rules(&self, wanted: &ProposedRules) -> Result<()> {
         let (namespace, rules) = (NamespaceId::new(&wanted.namespace_id), &wanted.rules);
-        // Rules can outlive their namespace, and must be removable then.
+        // Approval rules can outlive their namespace, and must be removable then.
         if self.state.namespace(&namespace).is_none()
             && self
                 .state
@@ -340,13 +341,13 @@ impl Proposals {
         }
         if rules.len() > RULES_MAX {
             return Err(Error::Invalid(format!(
-                "at most {RULES_MAX} rules can be set per request"
+                "at most {RULES_MAX} approval rules can be set per request"
             )));
         }
         // Cap the required approvals; otherwise a rule could block all changes to its configs and to itself.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
             return Err(Error::Invalid(format!(
-                "a rule can require at most {APPROVALS_MAX} approvals"
+                "an approval rule can require at most {APPROVALS_MAX} approvals"
             )));
         }
         if rules
@@ -452,7 +453,7 @@ fn validate_edit(
     }
     if text > COMMENT_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the reason or comment exceeds the maximum length of {COMMENT_BYTES_MAX}"
+            "the reason or comment exceeds the maximum length of {COMMENT_BYTES_MAX} bytes"
         )));
     }
     Ok(())

@@ -36,12 +36,12 @@ use domain::proposal::{Edit, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
-/// Maximum length of the reason that the history keeps with each change, in characters.
+/// Maximum length of the change message that the config history stores with each change, in characters.
 const REASON_LENGTH_MAX: usize = 1_024;
-/// Number of recent audit rows that are searched for a release when a caller adds changes to it.
+/// Number of recent audit rows that are searched to verify the author of a release that is being extended.
 const SCANNED_AUDIT_ROWS_MAX: usize = 100_000;
 
-/// Runs releases through the pipeline.
+/// Validates, authorizes and commits releases (atomic sets of config or AI registry changes).
 #[derive(Debug)]
 pub struct Releases {
     /// The syntax rules of the namespaces.
@@ -61,9 +61,10 @@ pub struct Releases {
 pub struct ReleaseResult {
     /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
     pub release: Option<u64>,
-    /// Number of the proposal that was created from the release.
+    /// ID of the proposal that was created from the release.
     pub proposal: Option<u64>,
-    /// Numbers of additional proposals. Each prompt and skill needs its own.
+    /// IDs of additional proposals that were created, because each prompt and skill needs a separate
+    /// proposal.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub more_proposals: Vec<u64>,
     /// True if this was a dry run, so nothing was changed.
@@ -73,7 +74,7 @@ pub struct ReleaseResult {
 }
 
 impl ReleaseResult {
-    /// Merges the result of another part of the release.
+    /// Merges the result of another part of a multi-part release.
     pub fn add(&mut self, part: ReleaseResult) {
         self.release = self.release.or(part.release);
         match self.proposal {
@@ -135,7 +136,7 @@ impl Releases {
         self.state.has_feature(Feature::AiProposals)
     }
 
-    /// Checks one permission of a caller, for a resource that a plan reads or refers to.
+    /// Checks one permission of a caller, for a resource that a planned release reads or refers to.
     ///
     /// # Errors
     /// The caller does not have the permission.
@@ -186,7 +187,7 @@ impl Releases {
         let is_together = matches!(release.entry_kind, ReleaseEntryKind::Batch);
         if is_together {
             self.log
-                .require_feature(Feature::ConfigBatches, "changes to several configs together need")?;
+                .require_feature(Feature::ConfigBatches, "changes to several configs together")?;
         }
         if release.steps.len() > BATCH_STEPS_MAX
             && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_))
@@ -226,7 +227,7 @@ impl Releases {
         Ok(())
     }
 
-    /// Returns the ID of the release, if the caller requested it.
+    /// Commits a release to the Raft log. Returns its ID, if the caller requested it.
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
         let names = RejectionContext::from_release(&release);
         let command = release.into_command();
@@ -319,8 +320,8 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
     }
 }
 
-/// Attaches the caller's reason to the steps. For a proposal, returns the single reason that covers all
-/// steps.
+/// Attaches the caller's change message to the steps of a release. For a proposal, returns the single message
+/// that covers all steps.
 fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     let reason = &caller.release_options.reason;
     if caller.release_options.proposal.is_some() {
@@ -341,7 +342,7 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     }
     if reason.chars().count() > REASON_LENGTH_MAX {
         return Err(Error::Invalid(format!(
-            "the message exceeds the maximum length of {REASON_LENGTH_MAX}"
+            "the change message exceeds the maximum length of {REASON_LENGTH_MAX} characters"
         )));
     }
     if !reason.is_empty() {

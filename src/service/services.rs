@@ -27,7 +27,7 @@ pub struct Services {
     pub locks: locks::Locks,
     /// Imports, and sync with a remote registry.
     pub migration: MigrationServices,
-    /// Namespaces.
+    /// Namespace management.
     pub namespaces: namespace::Namespaces,
     /// Services, their instances and their subscribers.
     pub naming: NamingServices,
@@ -59,7 +59,7 @@ pub struct NamingServices {
     pub dns: Option<dns::Dns>,
     /// Health details of instances.
     pub health: naming::health::HealthReports,
-    /// Instances behind proxies.
+    /// Retains instances while the proxy in front of their clients restarts.
     pub proxied: Arc<naming::proxied::ProxiedClients>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
@@ -74,6 +74,6 @@ pub struct OperationalServices {
     pub backups: Arc<backup::Backups>,
     /// Request counters.
     pub metrics: Arc<Metrics>,
-    /// Systems that are notified of changes.
+    /// Webhooks, which notify external systems of changes.
     pub webhooks: Arc<webhooks::Webhooks>,
 }

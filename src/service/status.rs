@@ -30,7 +30,7 @@ impl Services {
     /// longer than other reads, until clients have registered again.
     ///
     /// # Errors
-    /// A message for operators that explains why the probe fails.
+    /// The probe fails; the message explains why.
     pub fn check_probe(&self, probe: Probe) -> Result<(), String> {
         match probe {
             Probe::Health => self.cluster.health()?,

@@ -42,7 +42,7 @@ impl SyntaxChecker {
         }
     }
 
-    /// The rules of a namespace.
+    /// The syntax check rules of a namespace.
     ///
     /// # Errors
     /// The stored rules cannot be read.
@@ -50,18 +50,18 @@ impl SyntaxChecker {
         Ok(self.documents.get::<Rules>(namespace)?.unwrap_or_default())
     }
 
-    /// Replaces the rules of a namespace, even if the stored ones cannot be read.
+    /// Replaces the syntax check rules of a namespace, even if the stored ones cannot be read.
     ///
     /// # Errors
     /// There are too many patterns, some nodes do not support syntax checks yet, or the Raft write fails.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
         self.log
-            .require_feature(Feature::SyntaxCheck, "the syntax check needs")?;
+            .require_feature(Feature::SyntaxCheck, "config syntax checks")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
             return Err(Error::Invalid(format!(
-                "at most {PATTERNS_MAX} patterns can be set per request"
+                "at most {PATTERNS_MAX} syntax check patterns can be set per request"
             )));
         }
         self.documents

@@ -18,7 +18,7 @@ use engine::error::{Error, Result};
 pub enum UndoTarget {
     /// The releases with these IDs.
     Ids(BTreeSet<u64>),
-    /// The latest release with this reason.
+    /// The latest release with this change message.
     Reason(String),
 }
 
@@ -52,7 +52,7 @@ impl Services {
         let releases = &self.configs.releases;
         self.configs
             .log
-            .require_feature(Feature::ReleaseIds, "release IDs need")?;
+            .require_feature(Feature::ReleaseIds, "release IDs")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =
@@ -68,7 +68,8 @@ impl Services {
             caller.release_options.reason = format!("undo: release {oldest}");
         }
         if parts.len() > 1 && !caller.release_options.is_dry_run {
-            // Do a dry run first, so that a permission or a rule does not stop the undo halfway.
+            // Do a dry run first, so that a missing permission or an approval rule does not stop the undo
+            // halfway.
             let mut asking = caller.clone();
             asking.release_options.is_dry_run = true;
             for part in &parts {

@@ -6,9 +6,10 @@
 //!                    └── position, at most every 10 s ◀── answered ─────────────────────────────────┘
 //! ```
 //!
-//! Each state change has a numbered row in the audit log, so a hook only needs the number of the next row to send. This
-//! position is stored in the Raft log: a new leader continues from it, and a receiver gets each change at least once
-//! and in order. Nothing here runs on the request path. An unresponsive receiver only delays its own messages.
+//! Each state change has a numbered row in the audit log, so a webhook only needs the number of the next row
+//! to send. This position is stored in the Raft log: a new leader continues from it, and a receiver gets each
+//! change at least once and in order. Nothing here runs on the request path. An unresponsive receiver only
+//! delays its own messages.
 //!
 //! Hooks and positions are [documents](domain::kinds::document). URLs are secrets, because those of chat services
 //! contain a token: only their host is ever shown.
@@ -82,7 +83,7 @@ pub struct Webhooks {
 pub struct WebhookWaker(Notify);
 
 impl WebhookWaker {
-    /// Wakes the webhook tasks if a webhook has changed. Called on the applier's thread.
+    /// Wakes the webhook tasks if a webhook has changed. Called on the Raft apply thread.
     pub fn on_change(&self, events: &[Event]) {
         let is_of_hooks = |event: &Event| match event {
             Event::NamingSwitched { name, .. } => StoredKind::from_switch_name(name) == StoredKind::Webhook,
@@ -99,7 +100,7 @@ impl WebhookWaker {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct HookStatus {
-    /// Number of the webhook.
+    /// ID of the webhook.
     pub number: u32,
     /// Name of the webhook.
     pub name: String,
@@ -143,7 +144,7 @@ impl Webhooks {
         }
     }
 
-    /// All webhooks, sorted by number. A webhook that cannot be read is shown as stopped, with the error.
+    /// All webhooks, sorted by ID. A webhook that cannot be read is shown as stopped, with the error.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -225,14 +226,14 @@ impl Webhooks {
             .unwrap_or_default())
     }
 
-    /// Adds a webhook, which is notified of changes from now on. Returns its number and its secret, which is
+    /// Adds a webhook, which is notified of changes from now on. Returns its ID and its secret, which is
     /// shown only once.
     ///
     /// # Errors
     /// There are too many webhooks, a value is invalid, some nodes do not support webhooks yet, or the Raft
     /// write fails.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
-        self.log.require_feature(Feature::Webhooks, "webhooks need")?;
+        self.log.require_feature(Feature::Webhooks, "webhooks")?;
         if change.url.is_none() {
             return Err(Error::missing_parameter("url"));
         }
@@ -247,8 +248,8 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read the audit log position while the webhook number is still free. If another webhook takes
-            // the number first, this position then skips none of its changes.
+            // Read the audit log position before claiming the webhook ID. If a concurrent request claims the
+            // ID first, this position then skips none of that webhook's changes.
             let end = self.next_change_number().await?;
             let (number, position, free) = self.find_free_hook_number()?;
             let start = DeliveryPosition::restart_from_row(end, &position);
@@ -261,8 +262,8 @@ impl Webhooks {
         Err(documents::contention_error())
     }
 
-    /// Returns the lowest unused webhook number, with the documents that will store the delivery position and
-    /// the webhook.
+    /// Returns the lowest unused webhook ID, with the settings documents that will store the delivery
+    /// position and the webhook.
     fn find_free_hook_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
@@ -279,7 +280,7 @@ impl Webhooks {
     fn apply_change(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log
-                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese need")?;
+                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese")?;
         }
         hook.apply_change(change.clone())?;
         if change.url.is_some() {
@@ -288,7 +289,7 @@ impl Webhooks {
         Ok(hook)
     }
 
-    /// The audit log row number that the next change will have.
+    /// The audit log row ID that the next change will have.
     async fn next_change_number(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
         let end = tokio::task::spawn_blocking(move || state.audit_rows_from_number(u64::MAX, 0)).await;
@@ -299,7 +300,7 @@ impl Webhooks {
     /// Changes a webhook.
     ///
     /// # Errors
-    /// There is no webhook with this number, a value is invalid, or the Raft write fails.
+    /// There is no webhook with this ID, a value is invalid, or the Raft write fails.
     pub async fn update(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
         let before = self.require_hook(number)?;
         let was_on = before.is_on;
@@ -321,7 +322,7 @@ impl Webhooks {
     /// Removes a webhook, even one that cannot be read.
     ///
     /// # Errors
-    /// There is no webhook with this number, or the Raft write fails.
+    /// There is no webhook with this ID, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removed = |seen: &DocumentSnapshot| {
             seen.exists()
@@ -331,11 +332,12 @@ impl Webhooks {
         self.documents.update::<Hook>(caller, &number, removed).await
     }
 
-    /// Resumes delivery after the server has stopped retrying. With `skips`, the pending changes are skipped, and the
-    /// next message reports how many there were. That also replaces a position that cannot be read.
+    /// Resumes webhook delivery after the server has stopped retrying. With `skips`, the pending changes are
+    /// skipped, and the next message reports how many there were. Skipping also replaces a delivery position
+    /// that cannot be read.
     ///
     /// # Errors
-    /// There is no webhook with this number, or the Raft write fails.
+    /// There is no webhook with this ID, or the Raft write fails.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
         self.require_hook(number)?;
         let end = self.next_change_number().await?;
@@ -359,7 +361,7 @@ impl Webhooks {
     /// Sends a test message, and returns the response of the receiver.
     ///
     /// # Errors
-    /// There is no webhook with this number. An unresponsive receiver is not an error.
+    /// There is no webhook with this ID. An unresponsive receiver is not an error.
     pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
         let hook = self.require_hook(number)?;
         let message = message::test_message(&self.node, clock::wall_ms());

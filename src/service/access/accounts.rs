@@ -34,7 +34,7 @@ pub struct Accounts {
     stopping: Shutdown,
 }
 
-/// Filter for lists of users, roles and permissions.
+/// Filter for listing users, role bindings and permissions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AccessFilter<'a> {
     /// User name to match; empty for all users.
@@ -68,7 +68,8 @@ pub struct RolePermission<'a> {
 }
 
 impl<'a> RolePermission<'a> {
-    /// `resource` is a pattern, `namespace:group:type/name`. `actions` is `r`, `w` or `rw`.
+    /// Creates a role permission. `resource` is a pattern, `namespace:group:type/name`. `actions` is `r`, `w`
+    /// or `rw`.
     pub fn new(role: &'a str, resource: &'a str, actions: &'a str) -> RolePermission<'a> {
         RolePermission {
             role,
@@ -210,7 +211,7 @@ impl Accounts {
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
         self.log.require_feature(
             Feature::LocalAdministrators,
-            "creating another administrator needs",
+            "additional administrator accounts",
         )?;
         self.bind_role_unchecked(ADMINISTRATOR_ROLE, user, caller).await
     }
@@ -376,12 +377,12 @@ impl Accounts {
     }
 
     pub(super) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
-        self.log.require_feature(Feature::AccessControl, "users need")?;
+        self.log.require_feature(Feature::AccessControl, "users")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
-    /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
-    /// login does not wait for this write.
+    /// Stores the last login time of an external account, for later permission checks of proposals; `None`
+    /// records that the account no longer exists. The login does not wait for this write.
     pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
         if !self.state.has_feature(Feature::AccountStatus) {
             return;
@@ -399,7 +400,7 @@ impl Accounts {
     pub(super) fn require_external_accounts_level(&self) -> Result<()> {
         self.log.require_feature(
             Feature::ExternalAccounts,
-            "external accounts and user locking need",
+            "external accounts and user locking",
         )
     }
 }

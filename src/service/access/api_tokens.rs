@@ -49,7 +49,7 @@ impl ListedApiToken {
 }
 
 impl Access {
-    /// The identity of a client that has sent a token with this hash.
+    /// The identity of a client that has sent an API token with this hash.
     pub(super) fn api_token_identity(&self, hash: &TokenHash) -> std::result::Result<Identity, AccessDenied> {
         let directory = self.directory();
         let (name, token) = directory.token_by_hash(hash).ok_or(AccessDenied::NoUser)?;
@@ -61,7 +61,7 @@ impl Access {
 }
 
 impl Accounts {
-    /// Creates a token and returns it. Only its hash is stored, so it cannot be read again.
+    /// Creates an API token and returns it. Only its hash is stored, so it cannot be read again.
     ///
     /// # Errors
     /// The name is taken or invalid, the role does not exist, the validity is too long, or the Raft write
@@ -76,12 +76,12 @@ impl Accounts {
         check_name("name", name)?;
         if !(1..=VALIDITY_DAYS_MAX).contains(&days) {
             return Err(Error::Invalid(format!(
-                "the token lifetime must be 1 to {VALIDITY_DAYS_MAX} days"
+                "the API token lifetime must be 1 to {VALIDITY_DAYS_MAX} days"
             )));
         }
         let text = new_token();
         let hash = TokenHash::from_token(&text)
-            .ok_or_else(|| Error::Internal("failed to hash the new token".to_owned()))?;
+            .ok_or_else(|| Error::Internal("failed to hash the new API token".to_owned()))?;
         let now_ms = clock::wall_ms();
         let token = ApiToken {
             hash,
@@ -98,7 +98,7 @@ impl Accounts {
         Ok(text)
     }
 
-    /// Revokes a token.
+    /// Revokes an API token.
     ///
     /// # Errors
     /// There is no token with this name, or the Raft write fails.
@@ -110,7 +110,7 @@ impl Accounts {
             .await
     }
 
-    /// All tokens, sorted by name.
+    /// All API tokens, sorted by name.
     pub fn api_tokens(&self) -> Vec<ListedApiToken> {
         let (directory, now_ms) = (self.state.access_directory(), clock::wall_ms());
         let listed = |(name, token): (&str, &ApiToken)| ListedApiToken {

@@ -12,7 +12,7 @@ use domain::model::format_date_time;
 use domain::state::Record;
 use engine::error::Result;
 
-/// Maximum number of rows that are examined for a page; this takes about half a second.
+/// Maximum number of audit log rows that are scanned for one result page; this takes about half a second.
 pub(in crate::service) const SCANNED_ROWS_MAX: usize = 100_000;
 
 /// Filter for audit log rows. An empty string matches all rows.
@@ -35,7 +35,7 @@ pub struct AuditFilter {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct AuditLogRow {
-    /// Number of the row; increases with each change.
+    /// ID of the audit log row; increases with each change.
     pub number: u64,
     /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
@@ -66,13 +66,13 @@ pub struct AuditLogRow {
     pub release: Option<u64>,
 }
 
-/// A page of rows, newest first.
+/// A page of audit log rows, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct AuditPage {
     /// The audit log rows on this page.
     pub items: Vec<AuditLogRow>,
-    /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
+    /// Cursor for the next page, which starts below this row ID; `None` if there are no more rows.
     pub next: Option<u64>,
 }
 
@@ -87,8 +87,8 @@ impl AuditFilter {
 }
 
 impl Access {
-    /// Returns the newest rows that match the filter, with numbers less than `below` if given. A page may have fewer
-    /// rows than requested, or none, even though more follow; `next` is set in that case.
+    /// Returns the newest audit log rows that match the filter, with IDs less than `below` if given. A page
+    /// may have fewer rows than requested, or none, even though more follow; `next` is set in that case.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -114,10 +114,10 @@ impl Access {
         Ok(page)
     }
 
-    /// Writes all rows that match the filter, newest first, as one line of JSON each.
+    /// Writes all audit log rows that match the filter, newest first, as one line of JSON each.
     ///
     /// # Errors
-    /// Reading from storage fails, or `out` fails.
+    /// Reading from storage fails, or writing to `out` fails.
     pub fn export_audit(&self, wanted: &AuditFilter, out: &mut impl Write) -> io::Result<()> {
         let mut written = Ok(());
         let read = self.state.for_each_audit_row(None, |number, record| {
@@ -135,7 +135,7 @@ impl Access {
     }
 }
 
-/// Converts a stored record into a row for display.
+/// Converts a stored audit record into a row for display.
 pub(in crate::service) fn to_audit_log_row(number: u64, record: Record) -> AuditLogRow {
     AuditLogRow {
         number,

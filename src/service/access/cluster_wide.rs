@@ -26,7 +26,7 @@ pub struct ClusterUnauthorizedRequests {
     pub observing: bool,
     /// IDs of members that did not respond.
     pub silent: Vec<u64>,
-    /// Requests, newest first, limited to the number that a page can show.
+    /// Unauthorized requests, newest first, limited to the number that a page can show.
     pub requests: Vec<UnauthorizedRequestSummary>,
 }
 

@@ -44,7 +44,7 @@ enum VerifiedPrincipal {
     ApiToken(TokenHash),
     /// A token of the identity provider, with its expiry as Unix time in seconds.
     OidcClient(u64),
-    /// Any caller with read access to the settings or the data directory.
+    /// A caller that authenticated with a secret from the settings or the data directory.
     LocalCli,
 }
 

@@ -28,7 +28,8 @@ use engine::settings;
 /// Maximum number of unlinked accounts that a node tracks; the oldest is evicted.
 const UNLINKED_ACCOUNTS_MAX: usize = 1_000;
 
-/// A login that changes nothing is stored only if the last stored login is older than this, in milliseconds.
+/// An SSO or LDAP login that changes no account data is stored only if the last stored login is older than
+/// this, in milliseconds.
 const LOGIN_RECORD_INTERVAL_MS: i64 = 3_600_000;
 
 /// Authenticates external accounts through LDAP and SSO.
@@ -49,9 +50,9 @@ pub struct UnlinkedAccount {
     pub user: String,
     /// `ldap`, or the address of the provider.
     pub source: String,
-    /// Stable ID of the account in the external source.
+    /// Stable ID of the account in LDAP or at the identity provider.
     pub id: String,
-    /// Current name in the external source.
+    /// Current account name in LDAP or at the identity provider.
     pub name: String,
     /// Time of the last attempt, as Unix time in milliseconds.
     pub at_ms: i64,

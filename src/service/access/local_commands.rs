@@ -112,7 +112,7 @@ impl Access {
         }
     }
 
-    /// A warning about a change that is allowed, but may not be what the operator expects.
+    /// A warning about a user or permission change that is allowed, but may not be what the operator expects.
     fn command_warning(&self, command: &LocalCommand) -> Option<String> {
         match command {
             LocalCommand::Grant { resource, .. } => {

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn local_token_expires() {
+    async fn token_is_rejected_after_ttl() {
         let tickets = LocalTokens::default();
         let ticket = tickets.issue();
         assert!(tickets.is_valid(&ticket) && !tickets.is_valid("machine-") && !tickets.is_valid(""));

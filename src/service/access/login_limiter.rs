@@ -13,13 +13,14 @@ use tokio::time::Instant;
 use super::passwords::PasswordFingerprint;
 use engine::clock;
 
-/// Time for which failures are counted.
+/// Time window in which failed logins are counted.
 const FAILURE_WINDOW: Duration = Duration::from_secs(60);
 
 /// Ratio of the per-address limit to the per-user limit. Offices and proxies share one address among many users.
 const ADDRESS_LIMIT_FACTOR: u32 = 20;
 
-/// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`LoginFailureLimiter::evict`].
+/// Maximum number of failed-login counters. Reaching it triggers an eviction; see
+/// [`LoginFailureLimiter::evict`].
 const COUNTERS_MAX: usize = 100_000;
 
 /// Key of a failed-login counter: a client address, optionally with a user name.
@@ -34,7 +35,7 @@ fn rate_limit_address(from: IpAddr) -> IpAddr {
     }
 }
 
-/// Counts of wrong passwords.
+/// Rate limiter for failed logins, per user and per client address.
 #[derive(Debug)]
 pub(super) struct LoginFailureLimiter {
     per_minute: u32,

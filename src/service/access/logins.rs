@@ -13,13 +13,13 @@ use engine::clock;
 /// Maximum number of successful and of failed login records per node; the oldest are dropped.
 const ROWS_MAX: usize = 10_000;
 
-/// Number of newest rows that are searched for an identical event.
+/// Number of newest login records that are searched for a duplicate to merge with.
 const SCANNED_ROWS_MAX: usize = 200;
 
-/// Identical events within this window are merged into one row, in milliseconds.
+/// Identical login attempts within this window are merged into one row, in milliseconds.
 const MERGE_WINDOW_MS: i64 = 60_000;
 
-/// Maximum number of rows that a node returns, latest first.
+/// Maximum number of login records that a node returns, latest first.
 pub(crate) const LISTED_MAX: usize = 1_000;
 
 /// Result of a login.
@@ -35,7 +35,7 @@ pub enum LoginResult {
     LockedOut,
 }
 
-/// Identical login events within one minute.
+/// A login history record. Identical attempts within one minute share a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -46,7 +46,7 @@ pub struct LoginRecord {
     pub user: String,
     /// Address that the request came from.
     pub address: String,
-    /// Number of events.
+    /// Number of login attempts.
     pub count: u64,
     /// Time of the last event, as Unix time in milliseconds.
     pub at_ms: i64,
@@ -115,7 +115,7 @@ impl LoginHistory {
     }
 }
 
-/// Sorts rows and keeps the first [`LISTED_MAX`].
+/// Sorts login records, newest first, and keeps the first [`LISTED_MAX`].
 pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<LoginRecord>) {
     rows.sort_by_key(|row| std::cmp::Reverse((row.at_ms, row.node)));
     rows.truncate(LISTED_MAX);

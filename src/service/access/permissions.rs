@@ -17,8 +17,8 @@ impl Access {
     pub fn check_caller_permission(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
         if self.requires_auth(caller.area) {
             self.check_permission(&caller.identity, needs)?;
-            // Writes are confirmed against the revision at which the request was admitted, so that revision must also
-            // allow them.
+            // The state machine verifies a write against the access control revision at which its request was
+            // admitted, so the permission must exist in that revision too.
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {

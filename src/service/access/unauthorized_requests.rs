@@ -15,16 +15,16 @@ use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::settings::Guarded;
 
-/// Maximum number of distinct rows. Additional requests are only counted.
+/// Maximum number of entries in the unauthorized request log. Additional requests are only counted.
 const ROWS_MAX: usize = 10_000;
 
-/// Maximum number of rows that a node returns, latest first.
+/// Maximum number of unauthorized request entries that a node returns, latest first.
 pub(crate) const LISTED_MAX: usize = 1_000;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
 
-/// Time after which a row without new requests is removed, in milliseconds.
+/// Time after which an idle entry of the unauthorized request log is removed, in milliseconds.
 const RETENTION_MS: i64 = 24 * 3_600 * 1_000;
 
 /// A request that is rejected, or would be if logins were required.
@@ -42,7 +42,7 @@ pub struct UnauthorizedRequest<'a> {
     pub operation: (&'static str, &'a str),
 }
 
-/// Requests of the same kind from the same client.
+/// Summary of the unauthorized requests of one kind from one client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -74,7 +74,7 @@ pub struct UnauthorizedRequestSummary {
     pub last_ms: i64,
 }
 
-/// Requests recorded on this node.
+/// Unauthorized requests recorded on this node.
 #[derive(Debug)]
 pub struct UnauthorizedRequestLog {
     rows: Mutex<HashMap<u64, UnauthorizedRequestSummary>>,
@@ -99,12 +99,12 @@ impl Default for UnauthorizedRequestLog {
     }
 }
 
-/// Outcome of a request.
+/// Whether an unauthorized request was served or rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum RequestDisposition {
     /// Served, because no login was required.
     Served,
-    /// Rejected.
+    /// Rejected, because logins are required.
     Rejected,
 }
 
@@ -148,7 +148,7 @@ impl UnauthorizedRequestLog {
         self.rejected.load(Ordering::Relaxed)
     }
 
-    /// Rows of this node from the last day, latest first.
+    /// Unauthorized requests on this node from the last day, latest first.
     pub fn rows(&self) -> Vec<UnauthorizedRequestSummary> {
         self.list(clock::wall_ms())
     }
@@ -228,7 +228,7 @@ impl UnauthorizedRequestLog {
     }
 }
 
-/// Sorts rows and keeps the first [`LISTED_MAX`].
+/// Sorts request summaries, newest first, and keeps the first [`LISTED_MAX`].
 pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
     rows.sort_by(|one, other| {
         let place = |row: &UnauthorizedRequestSummary| (row.address.clone(), row.request.clone());

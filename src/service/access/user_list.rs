@@ -25,9 +25,9 @@ pub struct ListedUser {
     pub username: String,
     /// Authentication source: `ldap`, or the URL of a provider. `None` for a local user.
     pub source: Option<String>,
-    /// Current name in the external source.
+    /// Current account name in LDAP or at the identity provider.
     pub company_name: Option<String>,
-    /// True if the provider did not send the groups.
+    /// True if the identity provider did not send the user's groups.
     pub lacks_groups: bool,
     /// Name of the missing groups claim, if any.
     pub missing_claim: Option<String>,
@@ -50,7 +50,7 @@ pub struct ListedUser {
 pub struct NoRoleNotice {
     /// Administrators who can assign a role. The list is truncated if there are many.
     pub administrators: Vec<String>,
-    /// True if the provider did not send the groups.
+    /// True if the identity provider did not send the user's groups.
     pub lacks_groups: bool,
     /// Name of the missing groups claim, if any.
     pub missing_claim: Option<String>,

@@ -17,7 +17,8 @@ const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 /// become required.
 const PLACEHOLDER_TOKEN_TTL_S: u32 = 600;
 
-/// How long a login waits for the data that the leader stores after the first start, and the polling interval.
+/// How long a login waits for the leader to store the first administrator and the token secret after the
+/// first start, and the polling interval.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(2);
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -167,8 +168,9 @@ impl Access {
         }
     }
 
-    /// The setup code, which is printed to the log of every node and proves access to that log. It is the same on all
-    /// nodes. `None` while the cluster has no secret to derive it from, and once an administrator has been created.
+    /// The setup code for creating the first administrator. It is printed to the log of every node and proves
+    /// access to that log. It is the same on all nodes. `None` while the cluster has no secret to derive it
+    /// from, and once an administrator has been created.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.directory();
         let secret = directory.secret().filter(|_| !directory.is_initialized())?;

@@ -30,8 +30,8 @@ pub struct AgentRelease {
     pub registration_type: String,
     /// Whether the version becomes the latest one.
     pub as_latest: bool,
-    /// Whether the agent is created if missing, and an existing version is not an error. SDKs rely on this; operators
-    /// use separate requests to create and update agents.
+    /// Upsert mode: a missing agent is created, and an existing version is not an error. SDKs rely on this;
+    /// operators use separate requests to create and update agents.
     pub is_by_client: bool,
 }
 
@@ -57,7 +57,7 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Creates an agent, or releases a version as an SDK does.
+    /// Creates an agent, or, for an SDK request, adds a version to an existing agent.
     ///
     /// # Errors
     /// The card is invalid, an operator creates an agent that already exists, or the release fails.
@@ -78,7 +78,7 @@ impl Agents {
         .await
     }
 
-    /// Updates an agent as an operator does: adds a version, or marks an existing one as the latest.
+    /// Updates an existing agent: adds a version, or marks an existing one as the latest.
     ///
     /// # Errors
     /// The agent does not exist, or the version exists with different content; for other errors, see
@@ -102,7 +102,7 @@ impl Agents {
         .await
     }
 
-    /// Validates the card and returns it in both formats.
+    /// Validates an agent card and returns it with the fields of both A2A card formats.
     fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
         self.store.check_write_permission(
             caller,
@@ -220,7 +220,8 @@ impl Agents {
     /// the source of the addresses; blank uses the released value.
     ///
     /// # Errors
-    /// The card does not exist, this node has not loaded all instances yet, or as [`Agents::service`].
+    /// The card does not exist, this node has not loaded all instances yet, or [`Agents::endpoint_service`]
+    /// fails.
     pub fn card(
         &self,
         namespace: &NamespaceId,
@@ -241,7 +242,7 @@ impl Agents {
         let stored_type = string_field(&stored, "registrationType")
             .unwrap_or("SERVICE")
             .to_owned();
-        // Nacos servers store a card in only one format.
+        // Normalize the agent card, because Nacos servers store only one of the two A2A card formats.
         let mut card = agent::normalize_card(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {

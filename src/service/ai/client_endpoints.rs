@@ -14,14 +14,14 @@ use engine::clock;
 pub(super) const CLIENT_ID_METADATA_KEY: &str = "__nacos.ai.client__";
 pub(super) const SERVER_NAME_METADATA_KEY: &str = "__nacos.ai.mcp.name__";
 
-/// Interval at which the instances are rescanned.
+/// Interval at which the service registry is rescanned for client endpoints.
 const RESCAN_INTERVAL_MS: u64 = 2_000;
 /// Rescan interval for an unknown client, which may have just registered through another node.
 const UNKNOWN_CLIENT_RESCAN_MS: u64 = 200;
 /// The time between scans is at least this multiple of the duration of the last scan.
 const SCAN_INTERVAL_FACTOR: u32 = 50;
 
-/// An endpoint of a client.
+/// An MCP server endpoint that an HTTP client has registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ClientEndpoint {
     pub(super) server: Box<str>,
@@ -29,7 +29,7 @@ pub(super) struct ClientEndpoint {
     pub(super) endpoint: Endpoint,
 }
 
-/// The endpoints of each client, as of the last scan.
+/// The endpoints of each client, as of the last scan of the service registry.
 #[derive(Debug, Default)]
 pub(super) struct ClientEndpointCache(Mutex<EndpointScan>);
 

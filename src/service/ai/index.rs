@@ -15,8 +15,8 @@ use domain::state::{Event, Reader};
 /// versions. Any user who may write configs can store a larger one, which would delay subsequent changes.
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum number of deleted versions whose services await deletion. The services of additional versions are left in
-/// place.
+/// Maximum number of deleted MCP server versions whose services await deletion. The services of additional
+/// versions are left in place.
 const DELETED_VERSIONS_MAX: usize = 10_000;
 
 /// A stored MCP server.
@@ -49,12 +49,12 @@ struct McpNameIndex {
     by_key: HashMap<ConfigKey, Box<str>>,
     /// Number of changes to MCP server summaries and versions so far.
     changes: u64,
-    /// Namespace, name and version of recently deleted versions.
+    /// Namespace, name and version of recently deleted MCP server versions.
     deleted: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
 }
 
 impl McpIndex {
-    /// Reads all summaries. The index must be notified of changes of the state.
+    /// Builds the index from the stored MCP servers. The caller must forward state changes to it.
     pub fn open(state: Arc<Reader>) -> McpIndex {
         let index = McpIndex {
             state,
@@ -66,7 +66,8 @@ impl McpIndex {
 
     /// Updates the index from state change events.
     pub fn on_change(&self, events: &[Event]) {
-        // Process versions first: the summary that contains their name may be deleted in the same batch.
+        // Process version configs first: the summary config, which has the server name, may be deleted in the
+        // same batch.
         for event in events {
             if let Event::ConfigChanged { key, .. } = event
                 && key.group() == mcp::MCP_SERVER_GROUP
@@ -129,13 +130,13 @@ impl McpIndex {
         }
     }
 
-    /// A counter that increases with each change of a server.
+    /// A counter that increases with each change of an MCP server.
     pub(super) fn change_count(&self) -> u64 {
         self.read().changes
     }
 
-    /// Calls `left` for each deleted version and collects the results. Versions for which it returns `None` are no
-    /// longer tracked.
+    /// Calls `left` for each deleted MCP server version and collects the results. Versions for which it
+    /// returns `None` are no longer tracked.
     pub(super) fn collect_deleted_versions<T>(
         &self,
         left: impl Fn(&NamespaceId, &str, &str) -> Option<T>,
@@ -149,7 +150,7 @@ impl McpIndex {
         found
     }
 
-    /// Namespace and name of all servers.
+    /// Namespace and name of all MCP servers.
     pub(super) fn names(&self) -> Vec<(NamespaceId, Box<str>)> {
         let names = self.read();
         names
@@ -159,7 +160,7 @@ impl McpIndex {
             .collect()
     }
 
-    /// The summary of a server, with the config in which it is stored.
+    /// The summary (version list) of an MCP server, with the config in which it is stored.
     pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<IndexedMcpServer> {
         let data_id = {
             let names = self.read();
@@ -170,7 +171,7 @@ impl McpIndex {
         self.summary(namespace, &data_id)
     }
 
-    /// The summary of the server with this ID.
+    /// The summary (version list) of the MCP server with this ID.
     pub(super) fn find_by_id(&self, namespace: &NamespaceId, id: &str) -> Option<IndexedMcpServer> {
         self.summary(namespace, &mcp::summary_data_id(id))
     }
@@ -183,7 +184,7 @@ impl McpIndex {
         Some(IndexedMcpServer { entry, summary })
     }
 
-    /// Name and Data ID of each server in a namespace whose name matches, sorted by name.
+    /// Name and Data ID of each MCP server in a namespace whose name matches, sorted by name.
     pub(super) fn find_matching(
         &self,
         namespace: &NamespaceId,
@@ -223,7 +224,7 @@ impl McpNameIndex {
     }
 }
 
-/// The server name in a summary; `None` if the config is not a summary.
+/// Parses the MCP server name from its summary (version list) config; `None` for any other config.
 fn server_name_from_summary(entry: &Entry) -> Option<Box<str>> {
     if entry.content.len() > SUMMARY_BYTES_MAX || mcp::parse_summary_data_id(entry.key.data_id()).is_none() {
         return None;

@@ -18,7 +18,8 @@ use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
 use engine::error::{AiRejection, Error, Result};
 
-/// A server version before it is rendered. Its tools and resources may be megabytes in size.
+/// An MCP server version that is ready to be rendered as JSON. Its tools and resources may be megabytes in
+/// size.
 #[derive(Debug)]
 pub struct ServerJson {
     server: Object,
@@ -35,8 +36,8 @@ impl ServerJson {
         ServerJson { server, parts }
     }
 
-    /// Returns the total size of the embedded configs, if it is large. The server must then be rendered as an
-    /// expensive read, on a blocking thread.
+    /// Returns the total size of the embedded configs, if it is large. Rendering then needs an expensive-read
+    /// permit and a blocking thread.
     pub fn size_if_large(&self) -> Option<usize> {
         let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
         (bytes > Self::LARGE_THRESHOLD_BYTES).then_some(bytes)
@@ -63,13 +64,13 @@ impl ServerJson {
 #[derive(Debug)]
 pub struct McpServers {
     pub(super) store: AiStore,
-    /// The servers by name.
+    /// Index of MCP servers by name.
     pub(super) index: Arc<McpIndex>,
     /// Clients that register endpoints over HTTP.
     pub(super) client_endpoints: ClientEndpointCache,
 }
 
-/// The kind of client that reads a server.
+/// The kind of client that reads an MCP server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum McpClientKind {
     /// Operators, who also see drafts and offline versions.
@@ -120,7 +121,7 @@ impl McpServers {
                 .is_visible(caller, namespace, name.unwrap_or_default(), is_public)
     }
 
-    /// The fields shared by all versions of a server.
+    /// The fields shared by all versions of an MCP server.
     ///
     /// # Errors
     /// The caller may not read the server, or it does not exist.
@@ -134,13 +135,13 @@ impl McpServers {
         Ok(self.visible_server(namespace, name, audience, caller)?.summary)
     }
 
-    /// The name of the server with this ID.
+    /// The name of the MCP server with this ID.
     pub fn server_name_by_id(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
         Some(self.index.find_by_id(namespace, id)?.summary.name().to_owned())
     }
 
-    /// The JSON of a server with its tools and addresses. The version defaults to the latest or, for operators, falls
-    /// back to the draft. Addresses in a service that the caller may not read are omitted.
+    /// The JSON of an MCP server with its tools and addresses. The version defaults to the latest or, for
+    /// operators, falls back to the draft. Addresses in a service that the caller may not read are omitted.
     ///
     /// # Errors
     /// Same as [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this
@@ -214,8 +215,8 @@ impl McpServers {
         Ok(json)
     }
 
-    /// Returns the stored specification of a version. If it was copied verbatim from another namespace, its references
-    /// are rewritten to this namespace.
+    /// Returns the stored specification of an MCP server version. If it was copied verbatim from another
+    /// namespace, its references are rewritten to this namespace.
     pub(super) fn stored_specification(
         &self,
         namespace: &NamespaceId,
@@ -236,8 +237,8 @@ impl McpServers {
             .ok_or_else(|| version_not_found(name, version))?;
         let mut server: Object =
             serde_json::from_slice(&stored.content).map_err(|_| unreadable_config_error(&key))?;
-        // A server stored before 0.4 has its direct address only in the service of the original namespace, so rewriting
-        // the references of a copied server would lose the address.
+        // An MCP server stored before rnacos 0.4 has its fixed endpoint address only in the service of the
+        // original namespace, so rewriting the references of a copied server would lose the address.
         let service =
             mcp::backend_service_ref(&server).and_then(|service| referenced_service_key(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);
@@ -249,7 +250,7 @@ impl McpServers {
         Ok(server)
     }
 
-    /// Whether the registry created this service for a direct address.
+    /// Whether the AI registry created this service to hold the fixed endpoint address of an MCP server.
     pub(super) fn is_auto_created(&self, service: &ServiceKey) -> bool {
         self.service_metadata_value(service, mcp::GENERATED_SERVICE_METADATA_KEY)
             .is_some_and(|mark| mark == "true")
@@ -300,7 +301,7 @@ impl McpServers {
             .collect())
     }
 
-    /// A page of the servers in a namespace that the client may see, sorted by name.
+    /// A page of the MCP servers in a namespace that the client may see, sorted by name.
     pub fn list(
         &self,
         namespace: &NamespaceId,
@@ -323,7 +324,7 @@ impl McpServers {
         )
     }
 
-    /// The service in which providers of this version register.
+    /// The service in which providers of this MCP server version register.
     ///
     /// # Errors
     /// The caller may not write the server or the service, the version does not exist, or the server is started locally
@@ -349,7 +350,7 @@ impl McpServers {
         Ok(service)
     }
 
-    /// The services in which providers of any version register.
+    /// The services in which providers of any version of an MCP server register.
     ///
     /// # Errors
     /// There is no such server.

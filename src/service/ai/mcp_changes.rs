@@ -19,10 +19,10 @@ use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
 use engine::error::{AiRejection, Error, Result};
 
-/// Maximum length of the name of a server, in characters.
+/// Maximum length of the name of an MCP server, in characters.
 const SERVER_NAME_LENGTH_MAX: usize = 255;
 
-/// A server version as submitted by a client.
+/// An MCP server version as submitted by a client.
 #[derive(Clone, Debug)]
 pub struct McpRelease {
     /// Namespace of the server.
@@ -40,7 +40,7 @@ pub struct McpRelease {
 /// The kind of change that an MCP server release may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum McpReleaseMode {
-    /// Adds a version or a server. This is what SDKs do.
+    /// Adds a version, and creates the MCP server if it is missing. Used by SDKs.
     Version,
     /// Creates a server with a new name.
     Server,
@@ -57,7 +57,7 @@ pub enum McpReleaseMode {
 }
 
 impl McpServers {
-    /// Releases a version of a server. Returns its specification as it is stored.
+    /// Releases a version of an MCP server. Returns its specification as it is stored.
     ///
     /// # Errors
     /// The specification is invalid or conflicts with the stored one, the caller has no permission for a
@@ -136,7 +136,7 @@ impl McpServers {
             McpReleaseMode::Server => summary.release_version(&id, &server, true, now_ms),
             McpReleaseMode::Change { as_latest } => {
                 summary.release_version(&id, &server, as_latest, now_ms);
-                // Only an operator can re-enable a server.
+                // Only an operator can re-enable a disabled MCP server.
                 if as_latest && given.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(true)) {
                     summary.0.insert(mcp::ENABLED_FIELD.to_owned(), true.into());
                 }
@@ -149,8 +149,8 @@ impl McpServers {
         Ok((server, release))
     }
 
-    /// Finds the existing server that a release changes: by name, or by ID for a rename. A rename also requires the
-    /// write permission for the old name.
+    /// Finds the existing MCP server that a release changes: by name, or by ID for a rename. A rename also
+    /// requires the write permission for the old name.
     fn find_release_target(
         &self,
         namespace: &NamespaceId,
@@ -235,7 +235,7 @@ impl McpServers {
         self.direct_endpoint(namespace, server).map(drop)
     }
 
-    /// Returns the ID for a new server.
+    /// Returns the ID for a new MCP server.
     fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
         let is_used = |id: &str| self.index.find_by_id(namespace, id).is_some();
         let created = mcp::derive_server_id(namespace.as_str(), name);
@@ -253,8 +253,8 @@ impl McpServers {
         }
     }
 
-    /// Deletes the server versions that `chosen` selects from the summary. Deleting the last version deletes the
-    /// server.
+    /// Deletes the MCP server versions that `chosen` selects from the summary. Deleting the last version
+    /// deletes the server.
     ///
     /// # Errors
     /// There is no such server or version, or the release fails.
@@ -303,7 +303,7 @@ impl McpServers {
         Ok(released)
     }
 
-    /// Changes the fields shared by all versions of a server. `change` also receives the server ID.
+    /// Changes the fields shared by all versions of an MCP server. `change` also receives the server ID.
     ///
     /// # Errors
     /// The server does not exist, `change` fails, or the release fails.
@@ -330,7 +330,8 @@ impl McpServers {
         .await
     }
 
-    /// Changes the state of a version, by default the draft. Returns the version and the new summary.
+    /// Changes the state of an MCP server version, by default the draft. Returns the version and the new
+    /// summary.
     ///
     /// # Errors
     /// There is no such version, or its state does not allow this; for other errors, see
@@ -393,7 +394,7 @@ fn summary_document(
     }
 }
 
-/// Checks that the release is allowed for the existing server. There is at most one draft at a time.
+/// Checks that the release is allowed for the existing MCP server. There is at most one draft at a time.
 fn check_release_mode(
     known: Option<&McpServerSummary>,
     how: McpReleaseMode,

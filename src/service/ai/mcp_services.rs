@@ -1,4 +1,4 @@
-//! The services that the registry creates for MCP server versions with a direct address.
+//! The services that the AI registry creates for MCP server versions with a direct (fixed) endpoint address.
 //!
 //! These services are derived from the configs, and change only after a commit. The committing request updates them
 //! immediately. The leader reconciles them after all other commits, such as that of a proposal, and after a request
@@ -18,17 +18,18 @@ use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Filter, Instance, Kind, ServiceMetadata};
 use engine::error::{Error, NamingRejection, Result};
 
-/// Interval at which the leader looks for changed versions.
+/// Interval at which the leader looks for changed MCP server versions.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Service metadata key for the address that was last assigned. While the version still has that address, operators may
-/// change the instances.
+/// Service metadata key for the MCP endpoint address that was last registered. Operator changes to the
+/// instances are kept as long as the MCP server version has that address.
 const ASSIGNED_ADDRESS_KEY: &str = "__rnacos.ai.mcp.address__";
 
 /// The direct endpoint of an MCP server version: a service and the instance to register in it.
 pub(super) struct DirectEndpoint(ServiceKey, Endpoint, Instance);
 
 impl McpServers {
-    /// Reconciles the services with the configs while this node is the leader. Runs until its task is cancelled.
+    /// Reconciles the auto-created services with the MCP server configs while this node is the leader. Runs
+    /// until its task is cancelled.
     pub async fn reconcile_services(self: Arc<Self>) {
         let failures = FailureLog::new("updating the services of MCP servers");
         let mut seen = None;
@@ -64,7 +65,7 @@ impl McpServers {
         }
     }
 
-    /// Registers the direct address of a version that was just committed.
+    /// Registers the direct endpoint of an MCP server version that was just committed.
     pub(super) async fn register_direct_endpoint(
         &self,
         namespace: &NamespaceId,
@@ -78,7 +79,7 @@ impl McpServers {
         }
     }
 
-    /// Deletes the services of versions that were just deleted.
+    /// Deletes the auto-created services of MCP server versions that were just deleted.
     pub(super) async fn delete_version_services(
         &self,
         namespace: &NamespaceId,
@@ -95,7 +96,7 @@ impl McpServers {
         }
     }
 
-    /// The direct address of a version, if it has one.
+    /// The direct endpoint of an MCP server version, if it has one.
     ///
     /// # Errors
     /// The registry would reject the address.
@@ -124,7 +125,7 @@ impl McpServers {
         Ok(Some(DirectEndpoint(service, endpoint, instance)))
     }
 
-    /// The direct addresses that are not yet registered in their services. Reads all versions.
+    /// The direct MCP endpoints that are not yet registered in their services. Reads all versions.
     fn missing_endpoints(&self) -> Vec<DirectEndpoint> {
         let mut found = Vec::new();
         let followed = self.store.configs.state.sync_task();
@@ -212,7 +213,8 @@ impl McpServers {
         registry.update_service(service, set, caller).await
     }
 
-    /// The service of a deleted version, if the registry created it and no other version uses it.
+    /// The service of a deleted MCP server version, if the AI registry created it and no other version uses
+    /// it.
     fn orphaned_service(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
         let service = auto_created_service_key(namespace, name, version).ok()?;
         let is_listed = self
@@ -252,7 +254,7 @@ impl McpServers {
     }
 }
 
-/// The service that the registry creates for a version.
+/// The service that the AI registry creates for an MCP server version.
 fn auto_created_service_key(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
     let service = referenced_service_key(&mcp::generated_service(namespace, name, version))?;
     // Colons in a version, or spaces in a name while name validation is off, can produce the service name of another

@@ -1,4 +1,4 @@
-//! Prompts and skills: the in-memory version index, and write operations. Contents stay in the tables.
+//! Prompts and skills: the in-memory version index, and write operations. Contents stay on disk.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -44,7 +44,7 @@ impl AiResourceIndex {
         Ok(resources)
     }
 
-    /// Updates the index from state change events. Called on the applier's thread.
+    /// Updates the index from state change events. Called on the Raft apply thread.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -97,7 +97,7 @@ impl AiResourceIndex {
             .collect()
     }
 
-    /// See [`AiResources::content`].
+    /// Reads the content of a prompt or skill version from storage.
     fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         let found = self.state.resource_content(key, version);
         found
@@ -137,7 +137,7 @@ impl AiResourceIndex {
     }
 }
 
-/// The error for a rejected change.
+/// The error for a rejected change of a prompt or skill.
 pub(super) fn rejection_error(rejection: AiResourceError) -> Error {
     match rejection {
         rejection if rejection.is_not_found() => Error::NotFound(rejection.to_string()),
@@ -183,7 +183,7 @@ pub struct AiResources {
     pub(super) applied: Arc<AiResourceIndex>,
     /// Permits for unpacking uploads.
     pub(super) uploads: Semaphore,
-    /// SHA-256 of skills by their MD5.
+    /// Cache of the SHA-256 digests of skills, keyed by content MD5.
     pub(super) digests: Mutex<HashMap<[u8; 16], String>>,
 }
 
@@ -211,8 +211,8 @@ impl AiResources {
         self.applied.find(key).ok_or_else(|| resource_not_found(key))
     }
 
-    /// Resolves the version that a client requests by number, by label, or by default. A public skill needs no
-    /// permission.
+    /// Resolves the prompt or skill version that a client requests by number, by label, or by default. A
+    /// public skill needs no permission.
     ///
     /// # Errors
     /// Same as [`AiResources::get`].
@@ -245,7 +245,7 @@ impl AiResources {
         self.applied.list_in_namespace(kind, namespace)
     }
 
-    /// The content of a version. Reads from storage, so call it from a blocking thread.
+    /// The content of a prompt or skill version. Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
     /// The version does not exist, or reading from storage fails.
@@ -296,7 +296,7 @@ impl AiResources {
         .await
     }
 
-    /// Releases a resource if it still equals `before`, whose revision is 0 for a new resource.
+    /// Writes a prompt or skill if it still equals `before`, whose revision is 0 for a new resource.
     pub(super) async fn release_if_unchanged(
         &self,
         key: &Key,
@@ -311,7 +311,7 @@ impl AiResources {
         }
         self.store
             .log
-            .require_feature(Feature::PromptsAndSkills, "prompts and skills need")?;
+            .require_feature(Feature::PromptsAndSkills, "prompts and skills")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "the limit of {RESOURCES_MAX} prompts and skills is reached"

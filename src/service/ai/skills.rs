@@ -24,7 +24,7 @@ use engine::error::{Error, Result};
 /// Maximum number of cached skill digests.
 const CACHED_DIGESTS_MAX: usize = 10_000;
 
-/// The content of a new version.
+/// The content of a new prompt or skill version.
 #[derive(Clone, Debug)]
 pub enum VersionContent {
     /// A prompt.
@@ -33,7 +33,7 @@ pub enum VersionContent {
     Skill(Arc<Skill>),
 }
 
-/// Client-supplied options for a new version.
+/// Client-supplied options for a new prompt or skill version.
 #[derive(Clone, Debug, Default)]
 pub struct NewVersion {
     /// Number of the version; `None` for the next one.
@@ -50,8 +50,8 @@ pub struct NewVersion {
     pub overwrites: bool,
     /// Precondition: the expected latest online version; empty if no version may be online.
     pub latest: Option<String>,
-    /// Whether the version goes online immediately. If so, content identical to the newest version adds no version,
-    /// unless a number is given.
+    /// Whether the version is published immediately. If so, it is skipped when its content equals the newest
+    /// version and no version number is given.
     pub publishes: bool,
 }
 
@@ -161,8 +161,8 @@ impl AiResources {
                 }
             };
             let content = body.content(&new.message, caller).await?;
-            // Skip duplicate content even if the newest version is offline: it must not reappear under
-            // another version number.
+            // Skip duplicate content even if the newest version is offline: withdrawn content must not
+            // reappear under another version number.
             if let Some(newest) = before
                 .highest_published_version()
                 .filter(|_| new.publishes && !has_number)
@@ -318,7 +318,7 @@ impl AiResources {
         .await
     }
 
-    /// Unpacks an upload. Only a few are unpacked at the same time.
+    /// Unpacks an uploaded skill archive, with limited concurrency.
     ///
     /// # Errors
     /// The upload is not a zip file, exceeds a limit, or contains a path outside its directory.
@@ -409,7 +409,7 @@ fn with_new_attributes(
     after
 }
 
-/// Rejects a version that is not based on the latest one.
+/// Rejects a new prompt or skill version if the latest version is not the one that the client expects.
 fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
     let latest = resource.latest().map_or("", |latest| &latest.version);
     match seen.is_none_or(|seen| seen == latest) {

@@ -131,8 +131,8 @@ impl AiStore {
         }
     }
 
-    /// Commits a release that deletes versions. The deletions may not fit into one log entry, so the change of the
-    /// summary config must be last.
+    /// Commits a release that deletes MCP server or agent versions. The deletions may not fit into one log
+    /// entry, so the change of the summary config must be last.
     pub(super) async fn commit_deletion(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
         if !caller.release_options.is_immediate() {
             return self.releases.execute(caller, release).await;
@@ -155,7 +155,7 @@ pub fn parse_namespace(text: Option<&str>) -> Result<NamespaceId> {
     Ok(NamespaceId::new(text))
 }
 
-/// The key of a service that a specification refers to.
+/// The key of a service that an MCP server specification refers to.
 pub(super) fn referenced_service_key(service: &ServiceRef) -> Result<ServiceKey> {
     let name = ServiceName {
         namespace: Some(&service.namespace),
@@ -170,7 +170,7 @@ pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
     Error::Ai { refusal, text }
 }
 
-/// Validates a version that becomes part of Data IDs.
+/// Validates an MCP server or agent version, which becomes part of Data IDs.
 pub(super) fn check_version(version: &str) -> Result<()> {
     let max = domain::ai::version::LENGTH_MAX;
     if version.len() <= max && validate::data_id(version).is_ok() {

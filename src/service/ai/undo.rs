@@ -22,7 +22,7 @@ use engine::error::Result;
 const SCANNED_ROWS_MAX: usize = 100_000;
 
 impl AiResources {
-    /// The releases with this reason that changed a prompt or a skill. Blocks the thread.
+    /// The releases with this change message that changed a prompt or a skill. Blocks the thread.
     pub(in crate::service) fn releases_with_reason(
         &self,
         namespace: Option<&NamespaceId>,
@@ -116,7 +116,8 @@ fn resource_key_from_record(record: &Record) -> Option<Key> {
     })
 }
 
-/// Returns the resource with these changes reverted, newest first, or the reason why it is left unchanged.
+/// Returns the prompt or skill with these changes reverted, newest first, or the reason why it is left
+/// unchanged.
 fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());
     for change in changes {
@@ -127,7 +128,7 @@ fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, U
         else {
             return Err(UndoEffect::Final);
         };
-        // A version that was deleted and recreated is a different version.
+        // Do not match a version that was deleted and recreated under the same version number.
         let same = back
             .version(version)
             .filter(|stored| stored.created_ms <= change.at_ms);

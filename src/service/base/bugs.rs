@@ -1,5 +1,5 @@
-//! Deliberate bugs that corrupt a request before it is handled, or a response before it is sent. Bugs in deeper layers
-//! are injected where they take effect. [`domain::seeded`] describes all of them.
+//! Injected bugs that corrupt a request before it is handled, or a response before it is sent. Bugs in deeper
+//! layers are injected where they take effect. [`domain::seeded`] describes all of them.
 //!
 //! Without the feature `seeded-bugs` none of these functions has an effect, and the compiler removes their calls.
 

@@ -29,18 +29,18 @@ pub struct Caller {
     pub area: ApiArea,
     /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
     pub request_info: Option<Arc<RequestInfo>>,
-    /// How the caller's changes are released.
+    /// Whether the caller's changes are committed immediately, proposed for approval, or only validated.
     pub release_options: ReleaseOptions,
     /// Time that the request spent queued. It counts against the timeout of its writes.
     pub queue_time: Duration,
-    /// The access data that authorized a write request; `None` for reads and for API areas that never require
-    /// a login.
+    /// The access control data that authorized a write request; `None` for reads and for API areas that never
+    /// require a login.
     pub authorization: Option<Authorization>,
 }
 
 impl Caller {
-    /// Returns the caller that represents the sync from a remote registry. Only this caller may change read-only synced
-    /// namespaces.
+    /// Returns the caller that represents the registry sync task. Only this caller may change read-only
+    /// synced namespaces.
     pub fn registry_sync() -> Caller {
         Caller {
             identity: Identity::RegistrySync,

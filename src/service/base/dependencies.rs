@@ -26,7 +26,7 @@ pub struct SharedDependencies {
     pub metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// The verified wall clock, for scheduled actions.
+    /// The wall clock, checked against those of the peers, for scheduled actions.
     pub clock: Arc<WallClock>,
     /// Memory that this node may use; 0 if it is not known.
     pub memory_bytes: usize,

@@ -1,4 +1,5 @@
-//! Reads and writes [documents](domain::kinds::document): webhooks, syntax rules and quotas.
+//! Reads and writes replicated [settings documents](domain::kinds::document): webhooks, syntax rules and
+//! quotas.
 //!
 //! From feature level 4, a write is a compare-and-swap against the document that was read. Below that level, the last
 //! write wins.
@@ -12,7 +13,8 @@ use domain::kinds::document::{Document, DocumentSnapshot};
 use domain::state::{Command, Feature, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};
 
-/// Maximum number of attempts for one change. An attempt fails only if another writer has succeeded.
+/// Maximum number of compare-and-swap attempts for one settings document update. An attempt fails only if
+/// another writer has succeeded.
 pub(in crate::service) const ATTEMPTS_MAX: usize = 100;
 
 /// Reads and writes small replicated settings documents, such as webhooks and quotas.
@@ -30,18 +32,18 @@ impl Documents {
         }
     }
 
-    /// The current document on this node.
+    /// Returns a settings document as currently applied on this node.
     pub(in crate::service) fn current<T: Document>(&self, key: &T::Key) -> DocumentSnapshot {
         self.state.documents().get::<T>(key)
     }
 
-    /// The value of a document; `None` if there is none.
+    /// Reads and parses a settings document; `None` if it does not exist.
     pub(in crate::service) fn get<T: Document>(&self, key: &T::Key) -> Result<Option<T>> {
         parse_document(&self.current::<T>(key))
     }
 
-    /// Replaces a document with the result of `change`, or removes it for `None`. `change` is called again if there is
-    /// a concurrent write.
+    /// Replaces a settings document with the result of `change`, or removes it for `None`. `change` is called
+    /// again if there is a concurrent write.
     pub(in crate::service) async fn update<T: Document>(
         &self,
         caller: &Caller,
@@ -58,8 +60,8 @@ impl Documents {
         Err(contention_error())
     }
 
-    /// Replaces or removes a document. Returns false if it has changed since it was read; in that case nothing was
-    /// written, and this node has the newer version.
+    /// Replaces or removes a settings document. Returns false if it has changed since it was read; in that
+    /// case nothing was written, and this node has the newer version.
     pub(in crate::service) async fn replace<T: Document>(
         &self,
         caller: &Caller,
@@ -71,7 +73,7 @@ impl Documents {
         let name = seen.name();
         if value.len() > NAMING_SWITCH_BYTES_MAX {
             return Err(Error::Invalid(format!(
-                "{name} would be longer than {NAMING_SWITCH_BYTES_MAX} bytes"
+                "the stored value of {name} would exceed the limit of {NAMING_SWITCH_BYTES_MAX} bytes"
             )));
         }
         let command = Command::Naming(NamingCommand::SwitchPut {
@@ -87,12 +89,12 @@ impl Documents {
     }
 }
 
-/// The value of a document; `None` if there is none.
+/// Parses the value of a settings document; `None` if it does not exist.
 pub(in crate::service) fn parse_document<T: Document>(seen: &DocumentSnapshot) -> Result<Option<T>> {
     seen.value().map_err(|error| Error::Internal(error.to_string()))
 }
 
-/// The error after [`ATTEMPTS_MAX`] attempts.
+/// The error after [`ATTEMPTS_MAX`] failed compare-and-swap attempts.
 pub(in crate::service) fn contention_error() -> Error {
-    Error::Overloaded("too many concurrent modifications: try again".to_owned())
+    Error::Overloaded("too many concurrent updates of this setting: try again".to_owned())
 }

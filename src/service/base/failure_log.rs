@@ -30,7 +30,7 @@ impl FailureLog {
         attempt.ok()
     }
 
-    /// Runs an attempt on the blocking thread pool, and checks its result.
+    /// Runs one attempt of the background step on the blocking thread pool, and records its result.
     pub async fn run_blocking<T, E>(
         &self,
         attempt: impl FnOnce() -> Result<T, E> + Send + 'static,

@@ -26,7 +26,7 @@ pub struct ReplicatedLog {
 }
 
 impl ReplicatedLog {
-    /// The log of this node, whose commands are applied to `state`.
+    /// Creates a handle to this node's Raft log, whose commands are applied to `state`.
     pub fn new(
         consensus: Handle,
         state: Arc<Reader>,
@@ -48,8 +48,8 @@ impl ReplicatedLog {
             .await
     }
 
-    /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later parts of a
-    /// multi-part release wait until the first part has its ID.
+    /// Like [`ReplicatedLog::propose`], but also assigns the release ID. Requires feature level 4. Later
+    /// parts of a multi-part release wait until the first part has its ID.
     pub(in crate::service) async fn propose_release_part(
         &self,
         caller: &Caller,
@@ -95,7 +95,8 @@ impl ReplicatedLog {
                 .propose_checked(author.as_ref(), revision, &command, deadline)
                 .await?
             {
-                // This node has applied the rejection, so it now has the access data that caused it.
+                // The write was authorized against outdated permissions. This node now has the new ones, so
+                // retry.
                 Outcome::AccessOutdated if clock::now() < deadline => {}
                 Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
                 outcome => return Ok(outcome),
@@ -103,8 +104,8 @@ impl ReplicatedLog {
         }
     }
 
-    /// Checks that the caller may still write the command. Returns the revision of the access data that was checked, if
-    /// the state can verify it.
+    /// Checks that the caller may still write the command. Returns the revision of the access control data
+    /// that was checked, if the state machine can verify it.
     fn confirm_access(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
@@ -117,7 +118,8 @@ impl ReplicatedLog {
         Ok(Some(directory.revision()))
     }
 
-    /// The author, if the audit log or an approval rule needs one. The server's own actions are not audited.
+    /// The author to store with a command, if the audit log or an approval rule needs one. The server's own
+    /// actions are not audited.
     fn audit_author(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
         let is_copy = caller.identity == Identity::RegistrySync && matches!(command, Command::Resource(_));
@@ -205,14 +207,15 @@ impl ReplicatedLog {
         Ok(self.consensus.read_index(deadline).await?)
     }
 
-    /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
+    /// Rejects a feature that not all nodes support yet. `what` is a plural noun phrase that names the
+    /// feature.
     pub(in crate::service) fn require_feature(&self, feature: Feature, what: &str) -> Result<()> {
         if self.state.has_feature(feature) {
             return Ok(());
         }
         let level = feature.level();
         Err(Error::Unavailable(format!(
-            "{what} feature level {level}, which is enabled once every node of the cluster runs this version"
+            "{what} need feature level {level}, which is enabled once every node of the cluster runs this version"
         )))
     }
 

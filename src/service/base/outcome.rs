@@ -13,7 +13,7 @@ pub(in crate::service) fn unexpected_outcome_error(outcome: Outcome) -> Error {
     }
 }
 
-/// The error for tables that cannot be read.
+/// The client error for a failed storage read.
 pub(in crate::service) fn table_read_error(error: ReadError) -> Error {
     match error {
         ReadError::Reloading => Error::Unavailable(error.to_string()),

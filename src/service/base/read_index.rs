@@ -23,7 +23,7 @@ use engine::consensus::ReadError;
 /// left.
 const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
 
-/// Shared ReadIndex rounds, of which one runs at a time.
+/// Batches concurrent reads into shared ReadIndex rounds, one round at a time.
 #[derive(Debug, Default)]
 pub(crate) struct ReadIndexBatcher {
     /// Number of ReadIndex rounds that have started.
@@ -33,7 +33,7 @@ pub(crate) struct ReadIndexBatcher {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct ReadIndexRounds {
-    /// The last round whose index has been applied on this node.
+    /// The last ReadIndex round whose index has been applied on this node.
     done: u64,
     is_running: bool,
     /// Error of the last round; `None` if it succeeded.
@@ -47,8 +47,8 @@ impl ReadIndexRounds {
     }
 }
 
-/// A point in time. After [`ReadIndexBatcher::wait_for_read_index`] has returned, everything that any node could serve before this point is
-/// visible on this node.
+/// Records when a request arrived. After [`ReadIndexBatcher::wait_for_read_index`] has returned, everything
+/// that any node could serve before this point is visible on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadPoint {
     /// The first ReadIndex round that is guaranteed to start after this point in time.
@@ -70,7 +70,7 @@ impl ReadIndexBatcher {
     /// others were served first.
     ///
     /// # Errors
-    /// The error of the round, or `Late` if this machine is too busy.
+    /// The ReadIndex round fails, or this machine is too busy (`Late`).
     ///
     /// # Cancel safety
     /// If the caller that runs a round is dropped, the round does not count, and another waiting caller starts a new
@@ -101,7 +101,8 @@ impl ReadIndexBatcher {
                 };
                 return turn.run(round(ends)).await;
             }
-            // The current round may have begun too early for this caller, but the next one will not.
+            // The running ReadIndex round may have started before this caller arrived; if so, wait for the
+            // next one.
             let timeout = if succeed {
                 2 * ROUND_TIMEOUT
             } else {
@@ -118,8 +119,8 @@ impl ReadIndexBatcher {
         }
     }
 
-    /// Acquires the right to run the next round. `None` while another round is running, or if a completed one is
-    /// sufficient for this caller.
+    /// Acquires the right to run the next ReadIndex round. `None` while another round is running, or if a
+    /// completed one is sufficient for this caller.
     fn try_start_round(&self, moment: ReadPoint) -> Option<RoundGuard<'_>> {
         let mut is_mine = false;
         self.rounds.send_if_modified(|rounds| {
@@ -136,11 +137,11 @@ impl ReadIndexBatcher {
     }
 }
 
-/// Guard for a running round. Dropping it wakes all waiting callers.
+/// Guard for a running ReadIndex round. Dropping it wakes all waiting callers.
 struct RoundGuard<'a> {
     batcher: &'a ReadIndexBatcher,
     number: u64,
-    /// `None` if the caller that ran the round was dropped.
+    /// Result of the ReadIndex round; `None` if the caller that ran it was dropped.
     outcome: Option<Result<(), ReadError>>,
 }
 
@@ -157,7 +158,7 @@ impl Drop for RoundGuard<'_> {
         self.batcher.rounds.send_modify(|rounds| {
             assert!(
                 rounds.is_running && rounds.done < self.number,
-                "only one round runs at a time"
+                "only one ReadIndex round runs at a time"
             );
             rounds.is_running = false;
             match self.outcome {
@@ -247,7 +248,7 @@ mod tests {
         }
     }
 
-    /// Heavy load: each round takes longer than any caller would wait for a leader.
+    /// Simulates heavy load: each ReadIndex round takes longer than the callers' timeouts.
     #[tokio::test(start_paused = true)]
     async fn waiters_do_not_time_out_while_rounds_succeed() {
         let (freshness, rounds) = (ReadIndexBatcher::default(), Cell::new(0));

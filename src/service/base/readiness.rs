@@ -30,7 +30,7 @@ use engine::cluster::ReplicaState;
 use engine::consensus::Handle;
 use engine::error::{Error, Result};
 
-/// Time that a node with data waits for a leader. An election takes a second.
+/// Time that a starting node waits for a leader before it serves its local data. An election takes a second.
 const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time without progress after which a starting node stops waiting to catch up with the leader. Progress
 /// stops if its disk is full or if it cannot reach the leader.
@@ -100,8 +100,8 @@ impl Readiness {
             && (self.has_staleness(Staleness::None) || self.has_staleness(Staleness::Isolated))
     }
 
-    /// True while clients are better served by another node. A node that does not serve replicated data yet counts as
-    /// starting, not as lagging.
+    /// True while this node is behind the cluster, so clients should use another node. A node that does not
+    /// serve replicated data yet counts as starting, not as lagging.
     pub fn is_lagging(&self) -> bool {
         self.has_staleness(Staleness::Lagging) && self.stage() >= STAGE_LEADERLESS
     }
@@ -193,8 +193,8 @@ impl Readiness {
         self.advance_stage(STAGE_NAMING_ONLY);
     }
 
-    /// Catches up with the leader and sets the stages; returns when this node is up to date. `committed` is the index
-    /// that this node knew to be committed at its start.
+    /// Catches up with the leader and advances the startup stage; returns when this node is up to date.
+    /// `committed` is the index that this node knew to be committed at its start.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -202,7 +202,7 @@ impl Readiness {
         let started = clock::now();
         let (mut applied, mut moved) = (consensus.applied(), started);
         loop {
-            // A node without data may be about to join a cluster that already has data.
+            // An empty node must not accept clients early: it may be about to join a cluster that has data.
             if consensus.applied().0 > 0 {
                 self.set_naming_only();
             }

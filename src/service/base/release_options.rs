@@ -9,7 +9,7 @@ use domain::access::Action;
 /// Options for how a release is committed. The default is to commit immediately, as for an SDK publish.
 #[derive(Clone, Debug, Default)]
 pub struct ReleaseOptions {
-    /// The reason, for the history and for approvers.
+    /// The change message, shown in the config history and to approvers.
     pub reason: String,
     /// Why the release cannot wait for approvals; empty if it is not an emergency.
     pub emergency: String,
@@ -48,9 +48,9 @@ pub struct ProposalOptions {
 /// The revision of a proposal that the caller has seen.
 #[derive(Clone, Copy, Debug)]
 pub struct ProposalRevision {
-    /// Number of the proposal.
+    /// ID of the proposal.
     pub id: u64,
-    /// The revision that was seen.
+    /// The proposal revision on which the caller's edit is based.
     pub revision: u64,
 }
 

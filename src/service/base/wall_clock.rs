@@ -15,13 +15,14 @@ use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Clocks that differ by more than this disagree. A larger step of the local clock is a jump.
+/// Maximum tolerated difference between two clocks, in milliseconds. A larger step of the local clock counts
+/// as a clock jump.
 const TOLERANCE_MS: u64 = 60_000;
-/// Age at which a member's reading is no longer used.
+/// Age at which a member's clock reading is no longer used.
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
-/// Time for which a node waits for a majority before it acts on its own clock.
+/// Time for which a node waits for a majority to confirm its clock before it trusts the clock anyway.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Period after a clock jump during which nothing expires.
+/// Period after a clock jump during which time-based expiry is suspended.
 const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
 
 /// A wall-clock time, paired with the local monotonic time at which it was read.
@@ -97,7 +98,8 @@ impl WallClock {
         self.check().status
     }
 
-    /// Unix time in milliseconds, unless the clock is wrong or must be compared again first.
+    /// Unix time in milliseconds, or `None` if the local clock is wrong or must first be compared with the
+    /// peers again.
     pub fn trusted_now_ms(&self) -> Option<i64> {
         self.check().trusted_ms
     }
@@ -158,7 +160,7 @@ struct ClockHistory {
     jumped: Option<Instant>,
     /// Start of the period in which no majority has confirmed or refuted the local clock.
     undecided: Option<Instant>,
-    /// The newest reading of each member.
+    /// The newest clock reading of each member.
     members: BTreeMap<NodeId, ClockReading>,
 }
 
@@ -233,11 +235,11 @@ mod tests {
 
     const YEAR_MS: i64 = 365 * 86_400_000;
 
-    /// Node 1 of a cluster.
+    /// A simulated node with ID 1, whose clock is under test.
     struct Node {
         history: ClockHistory,
         voters: Configuration,
-        /// The true time.
+        /// The correct time in the simulation, without clock errors.
         now: ClockReading,
     }
 
@@ -292,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn one_wrong_follower_and_small_differences_do_not_matter() {
+    fn clock_is_trusted_despite_small_skew_or_one_wrong_follower() {
         let mut node = Node::with_voters(3);
         assert_eq!(node.run_round(0, &[YEAR_MS, 0]).status, ClockStatus::Confirmed);
         assert_eq!(node.run_round(50_000, &[0, 0]).status, ClockStatus::Confirmed);
@@ -316,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn single_node_notices_each_jump() {
+    fn single_node_detects_each_clock_jump() {
         let mut node = Node::with_voters(1);
         assert_eq!(node.run_round(0, &[]).since_jump, None);
         assert_eq!(node.run_round(YEAR_MS, &[]).since_jump, Some(Duration::ZERO));

@@ -65,9 +65,9 @@ pub struct PendingRequest<'a> {
 pub struct ConnectionSlot {
     /// Counts the connection toward the total of its address.
     pub counted: CountedConnection,
-    /// The current second, and the numbers of probes and of other exempt requests in that second.
+    /// Index of the current one-second window, and its counts of health checks and of other exempt requests.
     exempt_counts: Mutex<(u64, [u32; 2])>,
-    /// Number of requests that are queued or hold the permit, and of writes among them.
+    /// Number of requests that are queued or hold the admission permit, and of writes among them.
     queued: AtomicUsize,
     queued_writes: AtomicUsize,
     /// Lock that is granted to the queued requests in FIFO order.
@@ -167,7 +167,7 @@ impl Admission {
         };
         self.count_rejection(reason);
         Err(Error::Overloaded(format!(
-            "this address has more connections than client limit {number} allows: close some connections"
+            "this address has more connections than client limit rule {number} allows: close some connections"
         )))
     }
 
@@ -221,7 +221,7 @@ impl Admission {
         turn.ok_or_else(|| self.rejection_error(reason))
     }
 
-    /// Waits for the permit and for the given delay. If `wait` is `None`, the request is rejected.
+    /// Waits for the admission permit and for the given delay. If `wait` is `None`, the request is rejected.
     async fn wait_for_permit<'a>(
         &'a self,
         slot: &'a ConnectionSlot,
@@ -249,7 +249,7 @@ impl Admission {
             .filter(|turn| turn.queue_time <= WAIT_MAX + ADMISSION_LATENESS_MAX)
     }
 
-    /// Charges a client for a cost that is only known from the response.
+    /// Charges a client's rate limit for a request cost that is known only once the response is built.
     pub fn charge(&self, client: Client, tally: ClientCounterKey, cost: usize) {
         if cost == 0 {
             return;
@@ -267,7 +267,7 @@ impl Admission {
         self.update_controller(|gate| gate.tick(now, strain));
     }
 
-    /// Replaces the limits.
+    /// Replaces the client rate limits.
     pub(super) fn set_limits(&self, limits: Vec<(u32, Limit)>) {
         self.update_controller(|gate| gate.set_limits(limits));
     }
@@ -361,7 +361,7 @@ impl<'a> AdmissionPermit<'a> {
     }
 }
 
-/// Guard that counts a request while it is queued or holds the permit.
+/// Guard that counts a request while it is queued or holds the admission permit.
 #[derive(Debug)]
 struct QueuedRequestGuard<'a>([(&'a AtomicUsize, usize); 3]);
 

@@ -23,7 +23,8 @@ pub const SKILL_RESERVATION_BYTES: usize = 64 << 20;
 
 /// Memory budget for all expensive reads, in bytes. One address may use three quarters of it.
 const MEMORY_BUDGET_BYTES: usize = 256 << 20;
-/// Maximum number of queued reads. One address may account for a quarter of them. Additional ones are rejected.
+/// Maximum number of queued expensive reads. One address may account for a quarter of them. Additional ones
+/// are rejected.
 const QUEUED_MAX: usize = 4_096;
 /// Timeout for a queued read. These reads come from users and tools, which have longer timeouts than SDKs.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -31,7 +32,8 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Limiter for the expensive reads of this node.
 #[derive(Debug)]
 pub struct ExpensiveReadLimiter {
-    /// Number of slots that one address may use. One more is reserved for other addresses.
+    /// Number of concurrent expensive reads per client address. One more slot is reserved for other
+    /// addresses.
     slots_per_address: usize,
     state: Mutex<LimiterState>,
     counts: Arc<ThrottleCounts>,
@@ -51,7 +53,7 @@ struct ReadUsage {
     bytes: usize,
 }
 
-/// The slot and memory that one read holds. Released on drop.
+/// The concurrency slot and memory that one expensive read holds. Released on drop.
 #[derive(Debug)]
 pub struct ExpensiveReadPermit {
     limiter: Arc<ExpensiveReadLimiter>,
@@ -68,7 +70,7 @@ impl ExpensiveReadLimiter {
         }
     }
 
-    /// Waits for a slot and for `bytes` of memory. Cancel safe.
+    /// Waits for a concurrency slot and for `bytes` of memory. Cancel safe.
     ///
     /// # Errors
     /// The queue is full, or the wait timed out.
@@ -96,7 +98,7 @@ impl ExpensiveReadLimiter {
         ))
     }
 
-    /// Updates the state, and starts the queued reads that now fit.
+    /// Updates the limiter state, and starts the queued reads for which a slot and memory are now free.
     fn update_state(self: &Arc<Self>, change: impl FnOnce(&mut LimiterState)) {
         let mut granted = Vec::new();
         let mut state = self.state();
@@ -163,8 +165,8 @@ impl LimiterState {
 }
 
 impl ExpensiveReadPermit {
-    /// Releases the slot and keeps only `bytes` of memory. Call this once the response is built, or when it is
-    /// streamed.
+    /// Releases the concurrency slot and keeps only `bytes` of memory. Call this once the response is built,
+    /// or when it is streamed.
     pub fn shrink_to(&mut self, bytes: usize) {
         let (address, new) = (self.address, ReadUsage { slots: 0, bytes });
         let old = std::mem::replace(&mut self.amount, new);

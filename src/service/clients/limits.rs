@@ -23,9 +23,9 @@ pub struct Limits {
     state: Arc<Reader>,
     documents: Documents,
     admission: Arc<Admission>,
-    /// The documents from which the enforced limits were read, and the Unix time range, in milliseconds,
-    /// within which no limit expires. Limits are reloaded when the clock leaves this range in either
-    /// direction, so a limit that expired because of a wrong clock applies again.
+    /// The settings documents from which the enforced rate limits were read, and the Unix time range, in
+    /// milliseconds, within which no limit expires. Limits are reloaded when the clock leaves this range in
+    /// either direction, so a limit that expired because of a wrong clock applies again.
     enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
@@ -40,8 +40,8 @@ impl Limits {
         }
     }
 
-    /// The unexpired limits, with their numbers. A limit that cannot be parsed is listed without values, so that it can
-    /// be removed.
+    /// The unexpired rate limits, with their IDs. A limit that cannot be parsed is listed without values, so
+    /// that it can be removed.
     pub fn all(&self) -> Vec<(u32, Limit)> {
         let stored = (1..=LIMITS_MAX).filter_map(|number| {
             let limit = self.documents.get::<Limit>(&number).transpose()?;
@@ -51,13 +51,13 @@ impl Limits {
         stored.filter(|(_, limit)| !limit.has_expired(now_ms)).collect()
     }
 
-    /// Adds a limit under the lowest free number, and returns that number.
+    /// Adds a rate limit under the lowest free ID, and returns that ID.
     ///
     /// # Errors
     /// The limit is invalid, there are too many limits, or the Raft write fails.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.require_feature(Feature::ClientLimits, "limits need")?;
+        self.log.require_feature(Feature::ClientLimits, "client rate limits")?;
         for _ in 0..ATTEMPTS_MAX {
             let mut places =
                 (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));
@@ -75,15 +75,15 @@ impl Limits {
         Err(documents::contention_error())
     }
 
-    /// A warning if the user of a limit does not exist or is an administrator.
+    /// A warning if the user named in a rate limit does not exist or is an administrator.
     pub fn user_warning(&self, limit: &Limit) -> Option<&'static str> {
         limit.warning(&self.state.access_directory())
     }
 
-    /// Removes a limit.
+    /// Removes a rate limit.
     ///
     /// # Errors
-    /// There is no limit with this number, or the Raft write fails.
+    /// There is no limit with this ID, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removal = |seen: &document::DocumentSnapshot| match seen.exists() {
             true => Ok(None),

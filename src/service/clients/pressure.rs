@@ -25,7 +25,8 @@ const NORMAL_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const OVERLOAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Overload thresholds: timer lag, and number of tasks per worker in the global queue.
 const OVERLOAD_THRESHOLD: (Duration, usize) = (Duration::from_millis(20), 512);
-/// Thresholds at which work starts to queue. They are low, because a publish waits for a worker several times.
+/// Timer lag and queue length at which tasks count as queueing. They are low, because a publish waits for a
+/// worker several times.
 const QUEUEING_THRESHOLD: (Duration, usize) = (Duration::from_millis(8), 32);
 /// Worker utilization above which queued work counts as overload, and below which the workers count as idle. A node
 /// that gets only a fraction of a CPU is saturated long before its workers look busy.
@@ -63,7 +64,7 @@ impl Clients {
         }
     }
 
-    /// True if three quarters of a limit that all clients share are in use.
+    /// True if three quarters of any node-wide capacity limit are in use.
     fn is_near_capacity(&self) -> bool {
         self.metrics.grpc.in_flight.load(Relaxed) >= REQUESTS_MAX / 4 * 3
             || self.log.consensus().is_nearly_full()

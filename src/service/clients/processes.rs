@@ -61,7 +61,8 @@ pub fn group_into_processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Cli
         connections.sort_by_key(|(_, client)| client.registered_ms);
         for (application, connections) in group_by_application(connections) {
             let groups = if max_connections_per_module(&connections) == 1 {
-                // With one connection per module, even a reopened connection belongs to this process.
+                // With one connection per SDK module (config, naming), there is only one process, however far
+                // apart the connect times are.
                 vec![connections]
             } else {
                 split_by_connect_time(connections)
@@ -100,7 +101,7 @@ fn merge_unnamed_groups(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
     let mut halves: Vec<Vec<ClientProcess>> = vec![Vec::new(); nameless.len()];
     let mut found = Vec::new();
     for one in others {
-        // The unnamed groups are sorted by time.
+        // The groups without an application name are sorted by connect time.
         let first = nameless
             .partition_point(|group| group.newest_connection_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
         let is_half = !one.application.is_empty()
@@ -263,7 +264,7 @@ mod tests {
             connection("c", "10.0.0.1", "config", 60_000),
             connection("d", "10.0.0.1", "naming", 61_000),
             connection("e", "10.0.0.2", "config", 0),
-            // Reopened after its node was restarted.
+            // This connection was reopened after its node was restarted.
             connection("f", "10.0.0.2", "naming", 900_000),
         ]);
         assert_eq!(

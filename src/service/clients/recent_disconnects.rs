@@ -18,8 +18,8 @@ const DISCONNECTS_MAX: usize = 1_000;
 const NAMES_PER_CONNECTION_MAX: usize = 100;
 /// Maximum number of connections in a response.
 const REPORTED_MAX: usize = 50;
-/// Maximum time between the exit of a process and the loss of its service, in milliseconds. Missed heartbeats are only
-/// detected after 30 s.
+/// Maximum time between the exit of a process and the removal of its service's last instance, in
+/// milliseconds. Missed heartbeats are only detected after 30 s.
 const LOSS_DETECTION_WINDOW_MS: u64 = 60_000;
 /// The connections of one process close within this window, in milliseconds.
 const SAME_PROCESS_WINDOW_MS: u64 = 2_000;

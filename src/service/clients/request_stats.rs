@@ -16,13 +16,13 @@ use crate::service::peer_queries::PeerQuery;
 use domain::overload::{ThrottleReason, WRITE_COST};
 use engine::clock;
 
-/// Number of complete minutes that are counted, in addition to the current one.
+/// Number of complete minutes in the request statistics, in addition to the current one.
 const WINDOW_MINUTES: usize = 5;
 
 /// Number of shards, each with its own lock, to reduce contention.
 const SHARDS: usize = 16;
 
-/// Maximum number of clients per shard. At the limit, the half with the lowest cost is evicted.
+/// Maximum number of clients per shard. At the limit, the half with the lowest request cost is evicted.
 const CLIENTS_PER_SHARD_MAX: usize = 640;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
@@ -41,7 +41,7 @@ const LOG_THRESHOLD_PER_SECOND: f64 = 500.0;
 /// Interval at which the same client is logged again.
 const LOG_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// Length of a counting bucket.
+/// Time span of one request counter bucket.
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// A request to be counted, with the details of its client.
@@ -80,7 +80,7 @@ pub struct BusyClient {
     pub per_second: f64,
     /// The most frequent kind of request.
     pub mostly: String,
-    /// Lower bound on the number of requests of that kind.
+    /// Lower bound on the number of requests of the most frequent kind.
     pub of_these: u64,
     /// Cost per second, in read units. Writes, large responses and expensive reads cost more than one unit.
     #[serde(default)]
@@ -121,7 +121,7 @@ struct ClientCounters {
     counts: [MinuteBucket; WINDOW_MINUTES + 1],
     /// The reason for the last delay, and whether the limit was observe-only.
     delayed_by: Option<(ThrottleReason, bool)>,
-    /// Number of the last minute with a request.
+    /// Index of the last minute with a request.
     minute: u64,
     kinds: [((&'static str, &'static str), u32); TRACKED_REQUEST_KINDS],
 }
@@ -134,7 +134,7 @@ struct MinuteBucket {
 }
 
 impl ClientCounters {
-    /// Advances to a minute and clears the expired counts.
+    /// Advances the ring buffer to the given minute and clears the expired buckets.
     fn advance(&mut self, minute: u64) {
         if minute <= self.minute {
             return;
@@ -145,7 +145,7 @@ impl ClientCounters {
                 *count = MinuteBucket::default();
             }
         }
-        // Decay the counts, so that a kind that has become rare frees its slot.
+        // Decay the counts, so that a request kind that has become rare frees its slot.
         for (_, count) in &mut self.kinds {
             *count = count
                 .checked_shr(u32::try_from(passed).unwrap_or(u32::MAX))
@@ -179,7 +179,7 @@ impl ClientCounters {
         }
     }
 
-    /// Requests of the last complete minute.
+    /// Number of requests in the last complete minute.
     fn requests_last_minute(&self) -> u64 {
         let before = self.minute.checked_sub(1).map(bucket_index);
         before
@@ -287,7 +287,7 @@ impl ClientRequestStats {
         ClientCounterKey(key)
     }
 
-    /// Adds to the cost of a request that was counted.
+    /// Adds to a client's request cost after the request was counted.
     pub(super) fn charge(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
         if let Some(row) = self.lock_shard_for_key(key).get_mut(&key) {
             let count = row.bucket_mut(self.minute_index(now));
@@ -415,7 +415,8 @@ fn truncate(text: &str) -> &str {
 fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
     let mut all: HashMap<(String, String, String), BusyClient> = HashMap::new();
     for mut client in lists.flatten() {
-        // Nodes that run older versions do not report a cost.
+        // Nodes that run older versions do not report a request cost, so use the request rate as a lower
+        // bound.
         client.cost_per_second = client.cost_per_second.max(client.per_second);
         let key = (
             client.address.clone(),

@@ -8,7 +8,7 @@ use engine::capacity::{Capacity, LimitUsage, WatchKind};
 use engine::discovery::{Discovery, OVERSIZED_LIST_BYTES};
 use engine::metrics::{GrpcMetrics, Page, names, process};
 
-/// Reads the usage of each limit from the component that enforces it.
+/// Reads the usage of each capacity limit from the component that enforces it.
 #[derive(Debug)]
 pub struct CapacityGauges {
     /// The capacity limits of this node.
@@ -20,7 +20,7 @@ pub struct CapacityGauges {
 }
 
 impl CapacityGauges {
-    /// The current usage of each limit.
+    /// The current usage of each capacity limit.
     pub fn usage(&self) -> Vec<LimitUsage> {
         let (capacity, figures) = (&self.capacity, self.discovery.stats());
         let usage = process::usage().filter(|_| capacity.memory_bytes() > 0);
@@ -38,7 +38,8 @@ impl CapacityGauges {
             .saturating_sub(self.grpc.peers.load(Relaxed));
         let kinds = [WatchKind::Configs, WatchKind::Services];
         let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
-        // The shared budget counts as full as soon as either config listeners or service subscriptions are rejected.
+        // Config listeners and service subscriptions share one limit. Report it as full as soon as either
+        // kind is rejected.
         let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
         let registry_bytes = figures.registry_bytes;
         let shares = [
@@ -66,7 +67,7 @@ impl CapacityGauges {
         memory.into_iter().chain(shares).collect()
     }
 
-    /// A notice for each service whose list is too large for some SDKs, or nearly so.
+    /// A notice for each service whose instance list is too large for some SDKs, or nearly so.
     pub(super) fn oversized_services(&self) -> impl Iterator<Item = Notice> {
         self.discovery.oversized_services().into_iter().map(|(service, _)| Notice {
             message: format!(

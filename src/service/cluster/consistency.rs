@@ -40,10 +40,11 @@ const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for connecting to a member, and separately for its response.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum number of log indexes in a query. Additional ones are ignored.
+/// Maximum number of log indexes in a state digest query. Additional ones are ignored.
 const QUERIED_INDEXES_MAX: usize = 128;
 
-/// Number of checkpoints in a query. Each is twice as far back as the previous one.
+/// Number of older log indexes (checkpoints) in a state digest query. Each is twice as far back as the
+/// previous one.
 const QUERIED_CHECKPOINTS: u32 = 10;
 
 /// Result of the last state comparison with the other members.
@@ -65,7 +66,7 @@ impl ConsistencyCheck {
 #[derive(Clone, Debug, Default)]
 struct ComparisonResult {
     divergences: Vec<Divergence>,
-    /// Number of members that differ from this node.
+    /// Number of members whose state differs from that of this node.
     differing: usize,
     /// Time of the last comparison with another node, as Unix time in milliseconds; 0 if there was none.
     compared_ms: i64,
@@ -73,8 +74,8 @@ struct ComparisonResult {
     warnings: Vec<String>,
 }
 
-/// Response of a node: digests of its state after the requested entries, and after its latest one. A point consists of
-/// the index, the checksum of the entry, and the digest in hex.
+/// Response of a node: digests of its state after the requested entries, and after its latest one. Each item
+/// consists of the index, the checksum of the entry, and the digest in hex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::service) struct StateDigests {
     definition: u32,
@@ -90,7 +91,7 @@ pub(in crate::service) struct StateDigests {
     state: Option<String>,
 }
 
-/// Response of a member.
+/// A member's response to a state digest query.
 struct MemberResponse {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
@@ -101,11 +102,11 @@ struct MemberResponse {
     state: Option<String>,
 }
 
-/// Connections to members, reused in each round.
+/// Connections to members, reused in each state comparison round.
 type MemberConnections = BTreeMap<NodeId, (Member, PeerClient)>;
 
 impl Cluster {
-    /// Compares this node with the others; never returns.
+    /// Periodically compares this node's state digests with those of its peers. Never returns.
     pub async fn compare_states(&self) {
         let mut comparison = Comparison::default();
         let mut lines = MemberConnections::new();
@@ -234,7 +235,7 @@ impl Cluster {
             .cloned()
     }
 
-    /// Digests of the state after these entries, where still available, and of the current state.
+    /// Digests of the state after these log entries, where still available, and of the current state.
     pub(in crate::service) fn digests_at_indexes(&self, at: &[u64]) -> StateDigests {
         let asked = at
             .iter()
@@ -258,7 +259,7 @@ impl Cluster {
         page.add_number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
 
-    /// The log indexes to query.
+    /// The log indexes for which peers are asked for their state digests.
     fn indexes_to_query(&self, stood: &BTreeSet<Index>) -> Vec<u64> {
         let Some(newest) = self.state.newest_digest_point() else {
             return Vec::new();

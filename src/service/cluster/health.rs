@@ -37,7 +37,7 @@ impl Cluster {
     /// Checks that this node needs no attention from an operator.
     ///
     /// # Errors
-    /// A message for operators that describes the problem.
+    /// The node is unhealthy; the message describes the problem.
     pub fn health(&self) -> Result<(), String> {
         self.check_data_health()?;
         let status = self.log.consensus().status();

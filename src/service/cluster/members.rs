@@ -54,7 +54,7 @@ pub struct MemberState {
     pub free_bytes: u64,
     /// Whether the member has enough free disk space to accept writes.
     pub space: MemberDiskStatus,
-    /// Size of the tables, in bytes.
+    /// Size of the LSM tables on disk, in bytes.
     pub stored_bytes: u64,
     /// Resident memory of the process, in bytes.
     pub memory_bytes: u64,
@@ -68,7 +68,7 @@ pub struct MemberState {
     pub notices: Vec<String>,
     /// State of the data directory. Versions before 0.4 do not report it.
     pub folder: Option<DataDirState>,
-    /// Usage of each limit. Versions before 0.4 do not report it.
+    /// Usage of each capacity limit. Versions before 0.4 do not report it.
     pub shares: Vec<LimitUsage>,
     /// Periods during which the querying node had no connection to this member, oldest first. Filled in by the querying
     /// node.
@@ -120,9 +120,10 @@ pub struct DataDirState {
     pub counts: bool,
     /// A message for each corrupt file.
     pub damage: Vec<String>,
-    /// See [`storage::WriterMetrics::excess_bytes`].
+    /// While disk space is low: bytes of data that must be deleted, because compaction alone frees too
+    /// little.
     pub excess_bytes: u64,
-    /// See [`storage::WriterMetrics::excess_index`].
+    /// The last log index that `excess_bytes` takes into account; 0 until it is known.
     pub excess_index: u64,
 }
 
@@ -222,7 +223,7 @@ impl Cluster {
                 "export the configs, then stop the node and run `rnacos recover accept-loss`, which reports what is \
                  lost, or restore a backup"
             }
-            2 => "add a third node, or replace this node",
+            2 => "add a third node so that this node can repair itself, or replace this node",
             _ => {
                 "the node repairs itself once the other members form a healthy majority and its volume has \
                  free space for three times the size of its tables"
@@ -297,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn role_and_space_serialize_as_names_and_unknown_as_empty() {
+    fn role_and_disk_status_serialize_as_names_or_empty() {
         for (sent, shown) in [(["leader", "low"], ["leader", "low"]), (["", "new"], ["", ""])] {
             let sent = serde_json::json!({"role": sent[0], "space": sent[1]});
             let member: MemberState = serde_json::from_value(sent).expect("readable");

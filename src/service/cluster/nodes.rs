@@ -38,7 +38,7 @@ pub struct Node {
 
 #[cfg(test)]
 impl Node {
-    /// A node with this number of clients; `None` for an unresponsive node.
+    /// Creates a test node with this number of clients; `None` for an unresponsive node.
     pub(crate) fn with_clients(id: u64, clients: Option<usize>) -> Node {
         Node {
             id,
@@ -163,7 +163,7 @@ struct ClientMove {
     from: u64,
     /// Address of a node with few clients.
     to: String,
-    /// Number of clients that stay.
+    /// Number of clients that stay connected to the source node.
     keep: usize,
 }
 

@@ -56,7 +56,7 @@ pub struct Notices {
     tls: Vec<Arc<Tls>>,
     /// Messages about settings carried over from Nacos or an earlier version.
     legacy_settings: Vec<String>,
-    /// The usage of each limit.
+    /// The usage of each capacity limit.
     pub gauges: CapacityGauges,
 }
 
@@ -100,7 +100,7 @@ impl Notices {
             is_node_specific: true,
         }));
         notices.sort();
-        // Both ports usually have the same certificate.
+        // Remove duplicate notices: the TLS ports usually share one certificate.
         notices.dedup();
         notices
     }

@@ -16,10 +16,10 @@ use crate::service::peer_queries::PeerQuery;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Interval at which this node checks whether a query is due.
+/// Interval at which this node checks whether to query its peers for their client-facing addresses.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// Query interval while nothing changes. A node may have restarted with a new address too quickly for the restart to be
-/// noticed.
+/// Interval at which peers are queried for their addresses while the cluster is stable. A node may have
+/// restarted with a new address too quickly for the restart to be noticed.
 const QUERY_INTERVAL: Duration = Duration::from_secs(30);
 /// How long the address query is retried for a newly connected member, which may still be starting.
 const RETRY_PERIOD: Duration = Duration::from_secs(5);
@@ -40,7 +40,7 @@ pub(in crate::service) struct ClientAddress {
     node: u64,
     /// Incarnation of the member. Needed because a new node may reuse the ID of a removed one.
     incarnation: u64,
-    /// `None` if the member has no client-facing address.
+    /// The member's client-facing `host:port`; `None` if it has none.
     address: Option<String>,
 }
 
@@ -59,8 +59,8 @@ impl ServerList {
         }
     }
 
-    /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
-    /// gaps.
+    /// Merges the addresses that a member has reported. Its own address replaces the known one; addresses of
+    /// other members only fill gaps.
     fn merge_response(&self, from: &Member, response: Vec<ClientAddress>, others: &[Member]) {
         let mut known = self.lock_peer_addresses();
         known.retain(|old| others.iter().any(|member| old.belongs_to_member(member)));

@@ -52,7 +52,7 @@ pub struct Point {
     pub memory: f64,
 }
 
-/// Monotonic counters.
+/// Cumulative counters from which the rates of a load sample are computed.
 #[derive(Clone, Copy, Debug, Default)]
 struct CounterTotals {
     http: u64,
@@ -71,7 +71,7 @@ pub struct Trends(Mutex<TrendSeries>);
 struct TrendSeries {
     hour: VecDeque<Point>,
     day: VecDeque<Point>,
-    /// Number of points added since the last point of the daily series.
+    /// Number of 10-second samples since the last sample was added to the daily series.
     since: usize,
 }
 
@@ -80,7 +80,7 @@ impl Trends {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Points of the last day or hour, oldest first.
+    /// Load samples of the last day or hour, oldest first.
     pub(in crate::service) fn points(&self, day: bool) -> Vec<Point> {
         let kept = self.series();
         let points = if day { &kept.day } else { &kept.hour };
@@ -106,7 +106,7 @@ fn push_bounded(points: &mut VecDeque<Point>, point: Point, max: usize) {
     points.push_back(point);
 }
 
-/// Average of several points, newest first.
+/// Average of several load samples, newest first.
 fn mean(points: &[Point]) -> Point {
     let of = |value: fn(&Point) -> f64| points.iter().map(value).sum::<f64>() / points.len().max(1) as f64;
     Point {
@@ -128,7 +128,7 @@ fn mean(points: &[Point]) -> Point {
 pub struct NodeTrend {
     /// ID of the node.
     pub node: u64,
-    /// Points, oldest first; `None` if the node did not respond.
+    /// Load samples, oldest first; `None` if the node did not respond.
     pub points: Option<Vec<Point>>,
 }
 
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hour_keeps_samples_and_day_keeps_averages() {
+    fn hourly_series_keeps_samples_and_daily_series_keeps_averages() {
         let trends = Trends::default();
         for number in 0..(POINTS_PER_HOUR + DOWNSAMPLE_FACTOR) as i64 {
             trends.add(Point {

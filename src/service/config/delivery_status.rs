@@ -110,7 +110,7 @@ impl ConfigListenerReports {
         self.notify_outdated_locally(key) + others.into_iter().sum::<usize>()
     }
 
-    /// Handles [`PeerQuery::NotifyLate`].
+    /// Notifies this node's outdated listeners of a config, for [`PeerQuery::NotifyLate`].
     pub(in crate::service) fn notify_outdated_locally(&self, key: &ConfigKey) -> usize {
         let formal = self.state.get(key).map(|entry| entry.md5);
         let grays = self.state.gray_versions(key);
@@ -154,7 +154,7 @@ impl ConfigListenerReports {
         all
     }
 
-    /// Handles [`PeerQuery::Arrival`].
+    /// Returns a config's delivery status on this node, for [`PeerQuery::Arrival`].
     pub(in crate::service) fn local_delivery_status(
         &self,
         key: &ConfigKey,

@@ -39,7 +39,7 @@ pub struct EnvironmentRow {
 }
 
 impl EnvironmentRow {
-    /// Compares the contents.
+    /// Compares the config's content across the namespaces.
     pub fn comparison(&self) -> ContentComparison {
         let empty = self.cells.iter().filter(|cell| cell.is_none()).count();
         if empty > self.unreadable.len() {
@@ -66,14 +66,15 @@ impl EnvironmentRow {
     }
 }
 
-/// Filter for the comparison.
+/// Filter for the cross-namespace config comparison.
 #[derive(Clone, Debug)]
 pub struct EnvironmentFilter {
     /// Substring of the Data ID or the group.
     pub name: SearchPattern,
-    /// Include only configs with this result; `None` for all.
+    /// Include only configs with this comparison result; `None` for all.
     pub comparison: Option<ContentComparison>,
-    /// Whether a config that is missing from a namespace also counts as different if its remaining contents differ.
+    /// Whether a config that is missing from a namespace also counts as different if its content differs
+    /// among the other namespaces.
     pub is_overlapping: bool,
     /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
@@ -92,7 +93,7 @@ pub struct EnvironmentComparison {
     pub missing: usize,
     /// Number of configs that differ or are missing.
     pub unequal: usize,
-    /// Number of configs that the client cannot compare.
+    /// Number of configs that cannot be compared because the client may not read them in some namespaces.
     pub unknown: usize,
 }
 

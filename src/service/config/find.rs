@@ -16,8 +16,8 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const SNIPPET_LENGTH_MAX: usize = 160;
 
-/// Results are pruned when their number exceeds twice this threshold, or twice the number of results up to the
-/// requested page if that is larger.
+/// Lower bound for pruning search results. Results beyond the requested page are dropped once the list is
+/// twice as long as needed, and twice this long.
 const PRUNE_THRESHOLD_MIN: usize = 64;
 
 /// Search criteria. Empty strings match all configs.
@@ -29,7 +29,7 @@ pub struct ConfigSearchQuery {
     pub content: SearchPattern,
     /// Exact group name.
     pub group: String,
-    /// One of the tags.
+    /// A tag that the config must have.
     pub tag: String,
     /// Config types to include; empty for all.
     pub kinds: Vec<String>,
@@ -61,7 +61,7 @@ impl Order {
 /// A search result.
 #[derive(Clone, Debug)]
 pub struct ConfigSearchHit {
-    /// The config.
+    /// The matching config.
     pub entry: Arc<Entry>,
     /// The user who made the last change.
     pub user: String,

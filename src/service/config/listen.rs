@@ -67,7 +67,7 @@ pub struct ListenRequest {
 /// A config that a client listens to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenedConfig {
-    /// The config.
+    /// Namespace, group and Data ID of the config.
     pub key: ConfigKey,
     /// The version that the client has.
     pub seen: ClientConfigVersion,
@@ -102,7 +102,7 @@ impl ListenedConfig {
         Ok(ListenedConfig { key, seen, spelling })
     }
 
-    /// The namespace in the client's spelling; `None` if it sent none.
+    /// The namespace ID as the client sent it; `None` if it sent none.
     pub fn namespace(&self) -> Option<&str> {
         match &self.spelling {
             ClientNamespaceSpelling::Absent => None,
@@ -186,7 +186,7 @@ impl ConfigStateSource for Configs {
     }
 }
 
-/// Compares the configs once, without registering the client.
+/// Compares the client's config MD5s with the current ones, without waiting for changes.
 async fn compare_once(
     truth: &impl ConfigStateSource,
     mut listen: ListenRequest,
@@ -202,7 +202,8 @@ async fn compare_once(
     Ok(take_entries(&mut listen, &differing.readable))
 }
 
-/// Registers the client, compares, and waits for changes. The order is explained at the top of this file.
+/// Registers the client as a listener, compares its config MD5s, and waits for changes. The order is
+/// explained at the top of this file.
 async fn wait_for_changes(
     truth: &impl ConfigStateSource,
     push: &Arc<ConfigPush>,
@@ -235,8 +236,8 @@ async fn wait_for_changes(
                 caught_up = truth.caught_up(asked, deadline) => caught_up?,
             }
             is_fresh = true;
-            // Changes that were applied in the meantime are included. Their pending notifications will then find no
-            // difference.
+            // Compare again to include changes that were applied during the ReadIndex wait. Their pending
+            // notifications will then find no difference.
             found = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
         }
         if !found.readable.is_empty() {
@@ -262,12 +263,13 @@ async fn wait_for_changes(
     }
 }
 
-/// Positions of the entries that differ from the client's versions. A poll uses these positions as its watch slots.
+/// Indexes, in the listen request, of the configs whose MD5 differs from the client's. A long poll also uses
+/// them as watch slot IDs.
 #[derive(Debug, Default)]
 struct ChangedEntries {
-    /// Entries that the client may read.
+    /// Changed configs that the client may read.
     readable: Vec<usize>,
-    /// Entries that the client may not read.
+    /// Changed configs that the client may not read.
     withheld: Vec<Slot>,
 }
 
@@ -311,7 +313,7 @@ fn changed_entries(
     Ok(found)
 }
 
-/// The entries at these positions, which must be in ascending order.
+/// The listened configs at these indexes, which must be in ascending order.
 fn take_entries(listen: &mut ListenRequest, positions: &[usize]) -> Vec<ListenedConfig> {
     let mut wanted = positions.iter().peekable();
     let entries = std::mem::take(&mut listen.entries).into_iter().enumerate();

@@ -83,7 +83,7 @@ impl ConfigListenerReports {
         all.map(|(ip, seen)| (ip, seen.md5_string())).collect()
     }
 
-    /// Handles [`PeerQuery::Listened`].
+    /// Returns the configs that an address listens to on this node, for [`PeerQuery::Listened`].
     pub(in crate::service) fn handle_listened_query(&self, ip: &str) -> Vec<ListenedConfigReport> {
         let mut bytes = 0;
         let all = self.local_listened_configs(ip).into_iter();

@@ -132,7 +132,7 @@ impl ConfigListenerReports {
         Ok(all)
     }
 
-    /// Handles [`PeerQuery::Reach`].
+    /// Returns this node's listeners that match a gray rule, for [`PeerQuery::Reach`].
     pub(in crate::service) fn local_gray_rule_matches(
         &self,
         key: &ConfigKey,

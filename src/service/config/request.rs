@@ -33,7 +33,7 @@ impl<'a> RawConfigName<'a> {
     /// which error a client gets: first characters and lengths, then missing parts, then blank ones.
     ///
     /// # Errors
-    /// The reason for which the name is invalid.
+    /// The name is invalid.
     pub fn key(&self) -> Result<ConfigKey> {
         self.check_characters()?;
         let data_id = self.data_id.ok_or(Error::missing_parameter("dataId"))?;

@@ -8,8 +8,8 @@ use domain::model::{NamespaceId, validate};
 use engine::error::{Error, Result};
 
 impl Configs {
-    /// Filters out the IDs that belong to other namespaces; a blank namespace means all. Checks the permission for each
-    /// config.
+    /// Filters out the config IDs that belong to other namespaces; a blank namespace means all. Checks the
+    /// permission for each config.
     ///
     /// # Errors
     /// The caller is missing a permission, or the namespace is invalid.

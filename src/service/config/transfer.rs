@@ -101,19 +101,19 @@ pub struct TransferResult {
     pub released: ReleaseResult,
     /// Other resources in the source namespaces, each with the reason why it is not copied.
     pub not_copied: Vec<String>,
-    /// The steps of the proposal, while they are being collected.
+    /// The config changes collected so far for the proposal.
     proposed: Release,
 }
 
 /// A config to write, with its content.
 type ConfigWithContent = (ConfigDescriptor, String);
 
-/// Result for one config.
+/// Import result for one config.
 enum ItemOutcome {
     /// Written, with an optional syntax warning.
     Written(Option<String>),
     Planned(&'static str, Option<String>),
-    /// The config will become a step of the proposal.
+    /// The config will be added to the proposal instead of being written.
     Proposed(Publication, StepPrecondition),
     Exists,
     Refused(String),
@@ -264,7 +264,7 @@ impl Configs {
             .map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Opens the proposal, if the caller requested one.
+    /// Opens a proposal for the imported configs, if the caller requested one.
     async fn open_proposal_if_requested(
         &self,
         mut result: TransferResult,

@@ -23,7 +23,7 @@ use engine::error::{Error, Result};
 /// publish configs one at a time.
 const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
-/// Changes with the same reason, by log index: the release ID, its time and its author.
+/// Releases that share a change message, by log index: release ID, time and author.
 pub(in crate::service) type ReleasesByLogIndex = BTreeMap<u64, (u64, i64, String)>;
 
 /// A config version, prompt or skill that the release changed.
@@ -35,14 +35,14 @@ pub struct UndoItem {
     /// Group of the config, or `prompt` or `skill`.
     pub(in crate::service) group_name: String,
     pub(in crate::service) data_id: String,
-    /// Empty for the stable version.
+    /// Name of the gray version; empty for the stable version.
     pub(in crate::service) gray_name: String,
     /// Whether the item is a prompt or a skill.
     pub(in crate::service) is_resource: bool,
     pub(in crate::service) action: UndoEffect,
 }
 
-/// What the undo does to a version.
+/// What the undo does to a config version, prompt or skill.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -59,9 +59,10 @@ pub(in crate::service) enum UndoEffect {
 
 /// The changes that a release has made to one version of a config.
 struct VersionChanges {
-    /// The first change. It contains the content before the release, unless it created the version.
+    /// The release's first change to this config version. It contains the content before the release, unless
+    /// it created the version.
     first: Option<ConfigHistoryRow>,
-    /// The next newer change by another release, relative to the history row being read.
+    /// The history row of another release that follows the row being read.
     next: Option<ConfigHistoryRow>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
@@ -169,8 +170,8 @@ impl Configs {
             })
     }
 
-    /// The most recent releases with this reason. Those that the caller may revert are preferred, because several teams
-    /// may use the same reason. `times` contains the releases of prompts and skills.
+    /// The most recent releases with this change message. Those that the caller may revert are preferred,
+    /// because several teams may use the same message. `times` contains the releases of prompts and skills.
     pub(in crate::service) fn latest_releases_with_reason(
         &self,
         caller: &Caller,
@@ -221,7 +222,7 @@ impl Configs {
         Ok(ids)
     }
 
-    /// The versions that were changed since the releases began, by config and gray name.
+    /// The config versions that were changed by or after the releases to undo, by config and gray name.
     fn collect_version_changes(
         &self,
         namespace: Option<&NamespaceId>,
@@ -241,7 +242,7 @@ impl Configs {
             });
             if ids.contains(&row.release) {
                 if let Some(next) = changed.next.take() {
-                    // Later changes are ignored if they were reverted.
+                    // Later changes do not block the undo if they were themselves reverted.
                     changed.is_superseded =
                         changed.first.is_some() || !self.matches_state_before_change(&next);
                 }
@@ -255,7 +256,8 @@ impl Configs {
         Ok(found)
     }
 
-    /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
+    /// Whether a history row records a publish that changed nothing. `next` is the following row of its
+    /// version, if any.
     fn is_noop_publish(&self, row: &ConfigHistoryRow, next: Option<&ConfigHistoryRow>) -> bool {
         let is_same = |next: &ConfigHistoryRow| {
             (next.md5, &next.attributes, &next.version) == (row.md5, &row.attributes, &row.version)
@@ -264,7 +266,7 @@ impl Configs {
             && next.map_or_else(|| self.matches_state_before_change(row), is_same)
     }
 
-    /// Whether a version is currently the same as before this change.
+    /// Whether a config version is currently the same as before this change.
     fn matches_state_before_change(&self, change: &ConfigHistoryRow) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
         let is_same = match &change.version {
@@ -298,7 +300,7 @@ impl Configs {
         )))
     }
 
-    /// Adds the step that restores the state before this change.
+    /// Adds a release step that restores the config version to its state before this change.
     fn add_revert_step(
         &self,
         caller: &Caller,

@@ -7,7 +7,7 @@
 //! # Rules, and their reasons
 //! 1. *Each config is first registered and then compared.* So a change between the two steps is not lost: it is in the
 //!    response or causes a notification.
-//! 2. *Before this node reports a change, it makes sure that it is up to date* by a ReadIndex (`freshness`). Otherwise
+//! 2. *Before this node reports a change, it makes sure that it is up to date* by a ReadIndex (`read_index`). Otherwise
 //!    the client could read an older version than it has. The ReadIndex is omitted if the client cannot know more than
 //!    this node: the config is not new on the connection, and its MD5 is the one that the client reported last or the
 //!    current one of this node. So it is needed after reconnects, not at every change. Without a leader it fails, and
@@ -87,15 +87,16 @@ pub struct ConfigWatch {
     listens: watch::Sender<ListenActivity>,
     /// True if the client ignores the response to a listen request for a single config.
     ignores_listen_response: bool,
-    /// Set if the client may listen to configs that it has not reported yet.
+    /// Set while a reconnected Rust SDK client may be listening to configs that it has not yet sent a listen
+    /// request for.
     unreported: Option<UnreportedListens>,
 }
 
-/// Listen requests of a connection.
+/// Tracks the listen requests of a connection, so that notifications can wait for them.
 #[derive(Debug, Default)]
 struct ListenActivity {
     in_flight: usize,
-    /// When the last request ended.
+    /// When the last listen request ended.
     ended: Option<Instant>,
 }
 
@@ -114,10 +115,10 @@ impl Drop for ListenGuard<'_> {
 #[derive(Debug)]
 struct ConfigWatchState {
     watch: Watch,
-    /// Slots by config key. A B-tree is used because a hash table that has just doubled would use more memory than the
-    /// rest of a listener's state.
+    /// Index into `watched`, by config key. A B-tree is used because a hash table that has just doubled would
+    /// use more memory than the rest of a listener's state.
     by_key: BTreeMap<ConfigKey, Slot>,
-    /// Configs by slot.
+    /// The watched configs, indexed by watch slot ID.
     watched: Vec<Option<WatchedConfig>>,
     /// Configs that the client has requested but may not read, with the version that it has. It is not notified of them
     /// until it has permission.
@@ -125,7 +126,7 @@ struct ConfigWatchState {
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
     read_point: Option<ReadPoint>,
-    /// The namespace ID as the client sent it in its most recently listened config.
+    /// The namespace ID as the client sent it for the config that it most recently started listening to.
     spelling: Arc<ClientNamespaceSpelling>,
 }
 
@@ -165,17 +166,17 @@ pub struct ConfigNotification<'a> {
 
 /// The client has not acknowledged a notification after all retries and must be disconnected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the client did not acknowledge a notification")]
+#[error("the client did not acknowledge a config change notification")]
 pub struct ClientUnresponsive;
 
 impl Configs {
-    /// Registers a connection without watches. Dropping the result removes all its watches.
+    /// Creates the empty config watch state of a connection. Dropping it removes all its watches.
     pub fn open_watch(&self, who: &ListenerInfo<'_>) -> ConfigWatch {
         ConfigWatch::new(&self.push, who, self.read_index.read_point())
     }
 
-    /// Adds watches to a connection, or updates the versions that it has. Returns the configs that differ from these
-    /// versions, in the order of the request.
+    /// Adds config watches to a connection, or updates the config versions that its client has. Returns the
+    /// configs that differ from these versions, in the order of the request.
     ///
     /// # Errors
     /// `Overloaded`: there are too many watches; those added so far stay. `Unavailable`: a config differs, and there is
@@ -271,9 +272,9 @@ impl ConfigWatch {
         }
     }
 
-    /// Records that the client reads a config over this connection, so it needs no reminder. Returns whether
-    /// [`Self::record_received`] must be called: the client was notified, and may report its new version only minutes
-    /// later.
+    /// Records that the client reads a config over this connection, so its notification need not be resent.
+    /// Returns whether [`Self::record_received`] must be called: the client was notified, and may report its
+    /// new version only minutes later.
     pub fn record_read(&self, key: &ConfigKey) -> bool {
         let mut inner = self.lock_state();
         let Some(watched) = inner.watched_mut(key) else {
@@ -312,7 +313,8 @@ impl ConfigWatch {
         self.len() == 0
     }
 
-    /// Also sends a notification if the client may ignore the response that reports the change.
+    /// Queues a change notification for clients that may ignore the change in the listen response (the Rust
+    /// SDK).
     fn notify_if_response_ignored(&self, key: &ConfigKey) {
         if self.ignores_listen_response
             && let Some(slot) = self.lock_state().by_key.get(key).copied()
@@ -431,7 +433,7 @@ impl ConfigWatchState {
         }
     }
 
-    /// The config in this slot, marked as notified. `None` if the watch no longer exists.
+    /// Marks the config in this watch slot as notified and returns it. `None` if the watch no longer exists.
     fn mark_notified(&mut self, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
         watched.was_notified = true;
@@ -482,7 +484,8 @@ async fn listen(
     }
     let asked = watch.lock_state().read_point.unwrap_or(asked);
     truth.caught_up(asked, deadline).await?;
-    // Changes that were applied in the meantime are included. Their notifications are redundant but harmless.
+    // Compare again to include changes that were applied during the ReadIndex wait. Their notifications are
+    // redundant but harmless.
     let mut changed = Vec::new();
     for step in entries.chunks(KEYS_PER_YIELD) {
         changed.extend(changed_entries(truth, watch, step, true).into_iter().cloned());
@@ -589,7 +592,7 @@ async fn deliver_notifications(
     }
 }
 
-/// Sends a reminder if one is due. Returns the number of reminders.
+/// Resends a change notification that the client has not acted on, if one is due. Returns the number resent.
 fn send_due_reminder(
     watch: &ConfigWatch,
     outbox: &mut Outbox<ConfigKey>,
@@ -623,7 +626,7 @@ async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch
     }
 }
 
-/// Adds changed configs to the outbox.
+/// Adds changed configs to the connection's notification queue.
 async fn enqueue_changes(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,

@@ -8,7 +8,7 @@ use client::{Attributes, Client};
 use domain::model::{ConfigKey, Md5};
 
 impl SyncWorker {
-    /// Copies the attributes of each config whose content is equal on both sides.
+    /// Copies the attributes of each config whose content is equal in both registries.
     pub(super) async fn copy_attributes(&self, client: &mut Client) -> Result<()> {
         let state = &self.services.configs.state;
         for id in &self.task.namespaces {

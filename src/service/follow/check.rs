@@ -1,5 +1,5 @@
-//! Verifies the sync independently: queries both sides as an application does, without relying on anything that the
-//! sync has read or written.
+//! Verifies the sync independently: queries both registries as an application does, without relying on
+//! anything that the sync has read or written.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -22,18 +22,19 @@ use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;
 use engine::clock;
 
-/// Interval of the full checks.
+/// Interval between full consistency checks of the two registries.
 const FULL_CHECK_INTERVAL: Duration = Duration::from_mins(1);
-/// Interval at which differences are rechecked.
+/// Interval at which differences between the two registries are rechecked.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of rechecks after which a new leader knows which differences persist.
+/// Number of rechecks that a new leader needs to tell persistent differences between the registries from
+/// transient ones.
 const RECHECKS_UNTIL_STABLE: usize = 3;
-/// Maximum number of configs per check. The next check continues after them.
+/// Maximum number of configs per consistency check. The next check continues after them.
 const CONFIGS_PER_CHECK_MAX: usize = 2_000;
-/// Number of concurrent requests.
+/// Number of concurrent requests to the remote registry during a consistency check.
 const WORKERS: usize = 4;
 
-/// A resource that applications read.
+/// A service or config that the consistency check compares between the two registries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum CheckTarget {
     Service(ServiceKey),
@@ -49,17 +50,17 @@ impl fmt::Display for CheckTarget {
     }
 }
 
-/// State that is carried over between checks.
+/// State that is carried over between consistency checks.
 #[derive(Default)]
 struct CheckState {
     pool: RemoteClientPool,
     differences: DifferenceTracker<CheckTarget>,
-    /// The last config of the previous check.
+    /// The last config of the previous consistency check; the next one continues after it.
     last: Option<ConfigKey>,
 }
 
 impl SyncWorker {
-    /// Runs the periodic verification of the sync until the future is dropped.
+    /// Runs the periodic verification of the registry sync until the future is dropped.
     pub(super) async fn run_checks(&self) {
         let (mut check, mut next, mut rounds) = (CheckState::default(), clock::now(), 0);
         loop {
@@ -94,7 +95,7 @@ impl SyncWorker {
             .collect();
         let mut report = self.report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
-            tracing::warn!("clients of the remote registry receive different data: {new}");
+            tracing::warn!("clients of the remote registry receive different data than clients of this cluster: {new}");
         }
         report.difference_count = differences.persistent_differences().count() as u64;
         report.differences = lines;
@@ -150,7 +151,7 @@ impl SyncWorker {
         Ok(all)
     }
 
-    /// The next batch of configs, plus those that could not be copied.
+    /// The next batch of configs to compare, plus the configs that failed to sync.
     fn next_config_batch(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
         let (namespaces, mut keys) = (self.lock_sync_state().namespaces.clone(), BTreeSet::new());
         for namespace in &namespaces {
@@ -177,7 +178,8 @@ impl SyncWorker {
         keys.into_iter().filter(is_synced).collect()
     }
 
-    /// For each item, returns why it differs or why it could not be compared.
+    /// For each service or config, returns how it differs between the two registries, or why it could not be
+    /// compared.
     async fn check_batch(
         &self,
         client: &mut Client,
@@ -222,7 +224,8 @@ impl SyncWorker {
             .remove(service)
             .unwrap_or_default();
         if self.task.is_read_only {
-            // Each site has its own applications, and local operator overrides apply only locally.
+            // When replicating from another site, ignore locally registered instances and local operator
+            // overrides: they are expected to differ.
             let is_copied = |at: &_| !here.clients.contains_key(at) && !here.overrides.contains_key(at);
             ours.retain(|(at, _)| is_copied(at));
             theirs.retain(|(at, _)| is_copied(at));
@@ -251,8 +254,8 @@ impl SyncWorker {
         let ours = self.services.configs.state.get(key).map(|entry| entry.md5);
         let reason = match (theirs, ours) {
             (ConsumedConfig::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
-            (ConsumedConfig::Content(_), None) => "served only by the remote registry",
-            (ConsumedConfig::Missing, Some(_)) if !self.task.is_read_only => "served only by this cluster",
+            (ConsumedConfig::Content(_), None) => "only the remote registry serves this config",
+            (ConsumedConfig::Missing, Some(_)) if !self.task.is_read_only => "only this cluster serves this config",
             _ => return Ok(None),
         };
         Ok(Some(reason.to_owned()))

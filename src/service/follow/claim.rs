@@ -10,14 +10,14 @@ use super::{SyncPhase, site};
 use crate::service::base::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
-/// The cluster that syncs with the registry, if any.
+/// ID of the cluster that has claimed the remote registry for syncing, if any.
 pub(super) async fn claiming_cluster(client: &mut Client) -> Result<Option<String>> {
     let marker = client.config(MARKER_CONFIG).await?;
     let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
     Ok(first.filter(|id| !id.is_empty()))
 }
 
-/// Writes the marker that claims the remote registry for the cluster `id`.
+/// Writes the marker config that claims the remote registry for the cluster `id`.
 pub(super) async fn claim_registry(client: &mut Client, id: &str) -> Result<()> {
     let content = format!(
         "{id}\nThe rnacos cluster with this id follows this registry. `rnacos follow finish` removes this config.\n"
@@ -35,7 +35,7 @@ pub(super) async fn claim_registry(client: &mut Client, id: &str) -> Result<()> 
     Ok(client.publish(MARKER_CONFIG, marker).await?)
 }
 
-/// Releases the claim on the remote registry.
+/// Deletes this cluster's marker config from the remote registry, so that another cluster may sync with it.
 pub(super) async fn release_claim(client: &mut Client, id: &str) -> Result<()> {
     if claiming_cluster(client).await?.as_deref() == Some(id) {
         client.delete_config(MARKER_CONFIG).await?;
@@ -44,8 +44,8 @@ pub(super) async fn release_claim(client: &mut Client, id: &str) -> Result<()> {
 }
 
 impl SyncWorker {
-    /// Verifies that no other cluster syncs with the registry or, for another site, that it is still the cluster that
-    /// was copied before.
+    /// Verifies that no other cluster syncs with the remote registry or, for read-only replication, that the
+    /// remote cluster ID is unchanged.
     ///
     /// # Errors
     /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
@@ -60,15 +60,15 @@ impl SyncWorker {
             None => claim_registry(client, self.cluster_id()).await,
             Some(other) => {
                 let reason =
-                    format!("cluster {other} has taken over the sync, so this cluster has paused it");
+                    format!("cluster {other} has taken over the registry sync, so this cluster has paused it");
                 self.report().displaced_by = other;
                 self.pause(reason).await
             }
         }
     }
 
-    /// Verifies the cluster ID of the other site. A site gets a new ID when it is restored from a backup, and this
-    /// cluster may then have the only copy of newer data.
+    /// Verifies the cluster ID of the remote site. A site gets a new ID when it is restored from a backup,
+    /// and this cluster may then have the only copy of newer data.
     async fn verify_site(&self, id: String) -> Result<()> {
         let kept = self.report().kept.clone();
         if kept.site == id {
@@ -91,7 +91,7 @@ impl SyncWorker {
         self.pause(reason.to_owned()).await
     }
 
-    /// Stores the report with the reason, and pauses the sync.
+    /// Pauses the registry sync, and stores the reason in its progress report.
     async fn pause(&self, reason: String) -> Result<()> {
         let reporting = self.reporting.lock().await;
         self.store_report(&self.current_report()).await?;

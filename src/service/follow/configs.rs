@@ -1,4 +1,4 @@
-//! The config part of the sync loop.
+//! Syncs configs between this cluster and the remote registry.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -22,13 +22,14 @@ use client::{Client, is_cipher_data_id};
 use domain::follow::{BaseMd5s, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
-/// Maximum number of new configs that are searched for individually.
+/// Maximum number of new remote configs that are looked up individually instead of by a full listing.
 const NEW_CONFIG_LOOKUPS_MAX: usize = 50;
 
-/// A config to copy or remove, with the MD5s of both sides.
+/// A config to copy or remove, with the MD5s of both registries.
 pub(super) type ConfigSyncStep = (ConfigKey, SyncStep, Md5Pair);
 
-/// MD5s to store or delete, each with the MD5 of any content that was overwritten in a conflict.
+/// Last-synced config MD5s to store or delete, each with the MD5 of any content that was overwritten in a
+/// conflict.
 pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(BaseMd5s, Option<Md5>)>)>;
 
 impl SyncedKind for RemoteConfigs {
@@ -38,7 +39,7 @@ impl SyncedKind for RemoteConfigs {
         factor: 9,
         max: Duration::from_secs(60),
     };
-    /// No limit, because changed configs must be read for copying anyway.
+    /// Never fall back to a full listing: changed configs must be read for copying anyway.
     const CHANGED_MAX: usize = usize::MAX;
 
     fn local_changes(changes: &LocalChanges) -> &PendingNames<ConfigKey> {
@@ -50,7 +51,8 @@ impl SyncedKind for RemoteConfigs {
         let mut theirs = RemoteConfigs::for_namespaces(&tools.namespaces);
         for namespace in &tools.namespaces {
             let id = namespace.as_public_str();
-            // Count first, so that a config that is added during the listing changes a later count.
+            // Read the config count before listing, so that the next count reveals configs added during the
+            // listing.
             let count = client.config_count(id).await?;
             for config in client.configs(id, "", "").await? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
@@ -160,13 +162,13 @@ async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Opti
 }
 
 impl SyncWorker {
-    /// Reports how many configs are equal.
+    /// Updates the progress report with the number of configs that are equal in both registries.
     pub(super) fn report_equal_config_count(&self) {
         let equal = self.lock_sync_state().equal_config_count();
         self.report().configs = equal;
     }
 
-    /// Names of all configs that either side has, or that were equal before.
+    /// Names of all configs that either registry has, or that have a last-synced record.
     pub(super) fn all_configs(&self, theirs: &RemoteConfigs) -> Vec<ConfigKey> {
         let state = &self.services.configs.state;
         let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();
@@ -184,7 +186,8 @@ impl SyncWorker {
         keys
     }
 
-    /// Compares both sides. Returns the sync records to store or delete, and the configs to copy or remove.
+    /// Compares both registries. Returns the last-synced records to store or delete, and the configs to copy
+    /// or remove.
     fn plan_config_sync(
         &self,
         theirs: &RemoteConfigs,
@@ -231,7 +234,8 @@ impl SyncWorker {
         for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
             memory.record_config_synced(gone);
         }
-        // Count the configs that have just become equal, because their sync records are stored only later.
+        // Count the configs that have just become equal, because their last-synced records are stored only
+        // later.
         let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();
@@ -252,7 +256,7 @@ impl SyncWorker {
         (notes, work)
     }
 
-    /// Records which configs are in sync, first in the log and then in memory.
+    /// Records which configs are in sync, first in the Raft log and then in memory.
     pub(super) async fn record_synced_configs(&self, notes: ConfigSyncRecordChanges) -> Result<()> {
         let stored = notes.iter().map(|(key, note)| {
             let note = note.map(|(agreed, lost)| SyncRecord::for_current_task(agreed, lost));

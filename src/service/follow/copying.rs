@@ -1,4 +1,4 @@
-//! Copies configs from one side to the other.
+//! Copies configs between this cluster and the remote registry.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use domain::follow::{
 use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
 
-/// Number of copied configs that are recorded with one command.
+/// Number of copied configs whose last-synced MD5s are stored in one Raft command.
 const SYNC_RECORD_BATCH_SIZE: usize = 64;
 /// Name of the gray version that is used to add content to the history without publishing it.
 const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
@@ -30,14 +30,16 @@ const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
 enum CopyOutcome {
     /// The config was changed concurrently; the next comparison handles it.
     Deferred,
-    /// Both sides are equal. Includes the MD5 of any content that was overwritten in a conflict.
+    /// The config is now equal in both registries. Includes the MD5 of any content that was overwritten in a
+    /// conflict.
     Equal(BaseMd5s, Option<Md5>),
     /// The config was deleted.
     Deleted,
 }
 
 impl SyncWorker {
-    /// Executes the steps and records the results. Returns the resulting remote state.
+    /// Executes the planned config copies and deletions, and records the results. Returns the resulting
+    /// remote state.
     pub(super) async fn copy_configs(
         &self,
         client: &mut Client,
@@ -88,11 +90,11 @@ impl SyncWorker {
             && let Some(there) = client.config(config_name_parts(key)).await?
             && there.has_md5(&local.to_string())
         {
-            // One side has the content encrypted, and the other has the same content in plain text.
+            // One registry has the content encrypted, and the other has the same content in plain text.
             let remote = Md5::from_hex(&there.md5).unwrap_or(local);
             return Ok(CopyOutcome::Equal(BaseMd5s { remote, local }, None));
         }
-        // If a change wins over a deletion, record the MD5 of the deleted content as the losing side of the
+        // If a change wins over a deletion, record the MD5 of the deleted content as overwritten in the
         // conflict.
         let base = self.lock_sync_state().configs.get(key).copied();
         let deleted = base
@@ -112,7 +114,8 @@ impl SyncWorker {
                 if now != pair.1 {
                     return Ok(CopyOutcome::Deferred);
                 }
-                // A paginated list can miss a config while others are being deleted.
+                // Query the config directly: a paginated list can miss it while other configs are being
+                // deleted.
                 let there = client.config(config_name_parts(key)).await?;
                 if there.is_some() {
                     return Ok(CopyOutcome::Deferred);
@@ -178,7 +181,8 @@ impl SyncWorker {
         Ok(Some(client.with_ciphertext(config_name_parts(key), there).await?))
     }
 
-    /// Publishes a config locally if it is unchanged since the comparison. Returns whether it was published.
+    /// Publishes a config locally if it is unchanged since the two registries were compared. Returns whether
+    /// it was published.
     pub(super) async fn publish_local(
         &self,
         key: &ConfigKey,

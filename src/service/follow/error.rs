@@ -6,7 +6,7 @@ use client::ClientError;
 use domain::state::ReadError;
 use engine::error::Error;
 
-/// An error of the sync.
+/// An error while syncing with a remote registry.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SyncError {
     /// The remote registry does not respond. A retry may succeed later or on another remote node.

@@ -1,4 +1,5 @@
-//! Finishes a sync: lists the clients that still use the remote registry, and removes the synced instances.
+//! Finishes a registry sync: lists the clients that still use the remote registry, and removes the mirrored
+//! instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,19 +53,20 @@ impl RegistrySync {
     /// Lists all clients that still use the remote registry.
     ///
     /// # Errors
-    /// There is no task, or the remote registry does not respond.
+    /// There is no sync task, or the remote registry does not respond.
     pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
         let Some((task, _)) = self.task_and_report()? else {
             return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
         };
-        // A remote site keeps serving its own clients after the sync ends, so they are not listed.
+        // A remote site keeps serving its own clients after the registry sync ends, so they are not listed.
         if task.is_read_only {
             return Ok(Vec::new());
         }
         Ok(remote_clients(self, &task).await?)
     }
 
-    /// Lists the blockers for finishing the sync: the remaining clients, and the problems that the sync has found.
+    /// Lists the blockers for finishing the registry sync: the remaining clients, and the problems that the
+    /// sync has found.
     ///
     /// # Errors
     /// Same as [`RegistrySync::remaining_clients`].
@@ -73,13 +75,14 @@ impl RegistrySync {
         let Some((task, report)) = self.task_and_report()? else {
             return Ok(found);
         };
-        // If the other site is unreachable, it can no longer be brought in sync.
+        // An unreachable remote site can no longer be synced, so differences do not block finishing.
         if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
-        let standstill = (seconds > 0).then(|| format!("copying: stalled for {seconds} s"));
-        // During a live migration, anything that was not copied differs, even if no check has detected it yet.
+        let standstill = (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
+        // During a live migration, report each item that failed to sync as a difference, even if no
+        // consistency check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
         let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
         let is_new = |line: &&String| {
@@ -105,7 +108,7 @@ impl RegistrySync {
         Ok(found)
     }
 
-    /// Returns all sync records in the replicated state.
+    /// Returns all last-synced records in the replicated state.
     async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
         let state = Arc::clone(&self.state);
         let noted = tokio::task::spawn_blocking(move || {
@@ -204,7 +207,8 @@ async fn add_registered_clients(
     Ok(())
 }
 
-/// Adds the connected applications about which nothing else is known. They probably only read configs.
+/// Adds the connected applications that have neither instances nor subscriptions. They probably only read
+/// configs.
 async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
     let is_of = |user: &RemainingClient, ip: &str| {
         let rest = user.who.strip_prefix(ip);
@@ -225,7 +229,8 @@ async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<Remaini
 }
 
 impl SyncWorker {
-    /// Removes the synced instances on both sides and deletes the task. Retries until it succeeds.
+    /// Removes the mirrored instances in both registries and deletes the sync task. Retries until it
+    /// succeeds.
     pub(super) async fn finish_sync(self: &Arc<Self>) {
         while let Err(error) = self.try_finish_sync().await {
             self.record_failure(SyncLoopKind::Finish, &error);
@@ -256,7 +261,8 @@ impl SyncWorker {
             .await?)
     }
 
-    /// Adds a sync record for every item that is now in sync. The most recently copied items may not have one yet.
+    /// Adds a last-synced record for every item that is now in sync. The most recently copied items may not
+    /// have one yet.
     async fn add_missing_sync_records(
         self: &Arc<Self>,
         notes: &mut BTreeMap<SyncKey, SyncRecord>,
@@ -302,9 +308,9 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Converts the sync records of the task into the sync base for a later export or task. Records of read-only
-    /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything that is
-    /// newer locally.
+    /// Returns the last-synced state to keep for a later export or registry sync task. Records of read-only
+    /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything
+    /// that is newer locally.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
         if self.task.is_read_only || !self.services.follow.supports_sync_base() {
             return notes.into_keys().map(|about| (about, None)).collect();

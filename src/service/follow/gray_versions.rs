@@ -1,4 +1,5 @@
-//! Gray versions are not copied, so local ones are monitored: they override the synced config for some clients.
+//! Monitors local gray versions during registry sync. They are not synced, but override the synced config for
+//! some clients.
 
 use std::collections::HashSet;
 
@@ -35,7 +36,7 @@ impl SyncWorker {
                         still.insert(known);
                         continue;
                     }
-                    Some(_) => "differs in the remote registry",
+                    Some(_) => "the content differs in the remote registry",
                     None if equal.contains(&known) => {
                         let (name, rule) = (gray.name.clone(), gray.rule.clone());
                         let (variant, caller) =
@@ -47,7 +48,7 @@ impl SyncWorker {
                         continue;
                     }
                     None => {
-                        "active only in this cluster; stop it here if its clients should get the stable version"
+                        "this gray release is active only in this cluster; stop it here if its clients should get the stable version"
                     }
                 };
                 failures.push(format!(

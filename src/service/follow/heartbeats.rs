@@ -15,9 +15,11 @@ use domain::follow::{Registered, without_heartbeat_settings};
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
-/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a synced instance is marked unhealthy.
+/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a mirrored instance is marked
+/// unhealthy.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of heartbeats that one connection sends per round. Over a network, this takes a second or two.
+/// Number of heartbeats that one connection sends per heartbeat interval. Over a network, this takes a second
+/// or two.
 const HEARTBEATS_PER_CONNECTION: usize = 100;
 /// Maximum number of connections for heartbeats.
 const WORKERS_MAX: usize = 64;
@@ -39,7 +41,7 @@ impl SyncWorker {
     }
 
     async fn send_all_heartbeats(&self, pool: &mut RemoteClientPool) -> Result<()> {
-        // Let the synced instances expire once another cluster has taken over the sync.
+        // Let the mirrored instances expire once another cluster has taken over the registry sync.
         let is_displaced = !self.report().displaced_by.is_empty();
         let copies: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
@@ -47,7 +49,7 @@ impl SyncWorker {
             return Ok(());
         };
         pool.connect(&self.task).await?;
-        // The first heartbeat renews the login if it has expired.
+        // The first heartbeat renews the login to the remote registry if it has expired.
         let product = pool.product;
         self.send_heartbeat_batch(pool.primary_client()?, product, first)
             .await?;
@@ -94,13 +96,14 @@ impl SyncWorker {
                 .services
                 .get(service)
                 .and_then(|it| it.remote_copy(endpoint));
-            // The synced instance may have been removed since this round began.
+            // The mirrored instance may have been removed since this round began.
             let Some(copy) = copy else { return Ok(()) };
             copy.cloned()
         };
         let discovery = &self.services.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        // A synced instance must be removed when its source instance is gone, even while the sync is paused.
+        // A mirrored instance must be removed when its source instance is gone, even while the registry sync
+        // is paused.
         let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
             return Ok(());
         };
@@ -116,7 +119,7 @@ impl SyncWorker {
             to_full_instance(service, endpoint, &content, true),
         );
         self.add_sync_marker(&mut copy);
-        // A heartbeat would mark the synced instance healthy again.
+        // Send no heartbeat for an unhealthy mirrored instance: it would become healthy again.
         if !(content.healthy && client.send_heartbeat(id.as_public_str(), &copy, product).await?) {
             client.register_instance(id.as_public_str(), &copy).await?;
         }

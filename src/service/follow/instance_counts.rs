@@ -1,4 +1,5 @@
-//! Instance counts. They are kept per service, so that a change does not require a full recount.
+//! Instance counts for the registry sync report. They are kept per service, so that a change does not require
+//! a full recount.
 
 use std::collections::HashMap;
 
@@ -19,7 +20,7 @@ pub(super) struct InstanceCounts {
     pub(super) persistent: u64,
 }
 
-/// The counts of all services.
+/// The instance counts of all services.
 #[derive(Debug, Default)]
 pub(super) struct ServiceInstanceCounts {
     services: HashMap<ServiceKey, InstanceCounts>,
@@ -27,7 +28,7 @@ pub(super) struct ServiceInstanceCounts {
 }
 
 impl ServiceInstanceCounts {
-    /// Recounts a service.
+    /// Recounts the instances of a service.
     pub(super) fn recount_service(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
         let now = InstanceCounts {
             synced: ours.copies.len() as u64,
@@ -47,7 +48,7 @@ impl ServiceInstanceCounts {
         total.persistent = total.persistent + now.persistent - before.persistent;
     }
 
-    /// The totals over all services.
+    /// The instance totals over all services.
     pub(super) fn total(&self) -> InstanceCounts {
         self.total
     }

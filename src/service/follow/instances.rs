@@ -1,4 +1,4 @@
-//! The service and instance part of the sync loop.
+//! Syncs services and instances between this cluster and the remote registry.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -58,7 +58,8 @@ impl SyncedKind for RemoteServices {
         );
         let mut theirs = RemoteServices::default();
         for id in &tools.namespaces {
-            // Count first, so that a service that is added during the listing changes a later count.
+            // Read the service count before listing, so that the next count reveals services added during the
+            // listing.
             let count = client.service_count(id.as_public_str()).await?;
             theirs.counts.insert(id.clone(), count);
             let listed = tools.worker.list_remote_services(client, product, id).await?;
@@ -111,7 +112,8 @@ impl SyncedKind for RemoteServices {
                 .get(*name)
                 .is_some_and(|it| it.awaits_confirmation(now_ms))
         };
-        // Poll only the services that await confirmation; notifications cover the rest.
+        // Poll only the services for which a remote confirmation is pending; change notifications cover the
+        // others.
         let expected = self.unfinished.iter().filter(expects_news);
         changed.extend(expected.take(Self::CHANGED_MAX / 2).cloned());
         Ok(PollResult {
@@ -199,7 +201,8 @@ impl SyncedKind for RemoteServices {
 }
 
 impl RemoteServices {
-    /// Compares these services. Returns the non-empty plans.
+    /// Compares these services between the two registries. Returns a sync plan for each service that needs
+    /// changes.
     fn plan_services(
         &mut self,
         tools: &SyncContext<ServiceKey>,
@@ -245,7 +248,7 @@ impl RemoteServices {
 }
 
 impl SyncWorker {
-    /// The rules that apply to all services of this registry.
+    /// The sync rules, such as the conflict winner, that apply to all services of the remote registry.
     pub(super) fn sync_rules(&self, product: Product) -> SyncRules {
         SyncRules {
             is_read_only: self.task.is_read_only,

@@ -1,4 +1,4 @@
-//! Starts and stops the sync on this node as leadership changes.
+//! Starts and stops the registry sync on this node as leadership changes.
 //!
 //! Only the leader syncs. A partitioned node may believe for some time that it is still the leader. It therefore stops
 //! when it has not heard from a quorum for [`HANDOVER_WAIT`], and its successor waits equally long after its election.
@@ -21,14 +21,16 @@ use engine::clock;
 
 /// Time after which a node without a quorum stops syncing, and for which a new leader waits before it starts.
 const HANDOVER_WAIT: Duration = Duration::from_secs(5);
-/// Interval at which this node checks whether it is the leader, and whether the task has changed.
+/// Interval at which this node checks whether it is the leader, and whether the registry sync task has
+/// changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Interval at which other nodes read the task for their metrics.
+/// Interval at which other nodes read the registry sync task for their metrics.
 const METRICS_READ_INTERVAL: Duration = Duration::from_secs(5);
-/// Interval at which the leader polls for a task while there is none.
+/// Interval at which the leader polls for a registry sync task while there is none.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Runs the sync whenever this node is the leader and there is a sync task. Runs until it is cancelled.
+/// Runs the sync whenever this node is the leader and there is a registry sync task. Runs until it is
+/// cancelled.
 pub async fn run(parts: Arc<SyncDependencies>) {
     let mut leads_since: Option<Instant> = None;
     let mut confirmed = None;
@@ -57,8 +59,8 @@ pub async fn run(parts: Arc<SyncDependencies>) {
         let Some(follower) = SyncWorker::open(&parts, task, report, is_confirmed).await else {
             continue;
         };
-        // `resume --remove` confirms the removals before it resumes, so a paused sync must not consume the
-        // confirmation.
+        // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
+        // a paused sync must not consume the confirmation.
         if follower.task.phase == SyncPhase::Running {
             confirmed = Some(follower.task.confirmed);
         }
@@ -80,7 +82,8 @@ fn is_leader(parts: &SyncDependencies) -> bool {
     parts.follow.log.consensus().status().leads()
 }
 
-/// The task and its newest report; `None` if there is none or it cannot be read at the moment.
+/// The registry sync task and its latest progress report; `None` if there is none or it cannot be read at the
+/// moment.
 async fn read_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
     let follow = Arc::clone(&parts.follow);
     let read = parts
@@ -105,7 +108,7 @@ async fn wait_for_quorum_loss(parts: &SyncDependencies) {
 }
 
 impl SyncWorker {
-    /// Completes when the task has changed.
+    /// Completes when the registry sync task has changed.
     async fn wait_for_task_change(&self) {
         while read_task(&self.services)
             .await
@@ -134,7 +137,7 @@ impl SyncWorker {
                 tasks.spawn(async move { checking.run_checks().await });
                 tasks.spawn(async move { seldom.run_slow_sync().await });
                 tokio::select! {
-                    Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "sync task failed; restarting it"),
+                    Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "registry sync task failed; restarting it"),
                     () = Box::pin(self.run_heartbeats()) => {}
                     () = self.report_periodically() => {}
                 }

@@ -1,5 +1,5 @@
-//! Syncs namespaces. A namespace that is new on either side is created on the other. None is ever deleted, because that
-//! would remove its rules and permissions.
+//! Syncs namespaces. A namespace that is new in either registry is created in the other. None is ever
+//! deleted, because that would remove its rules and permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,8 +31,8 @@ impl SyncWorker {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
             let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
             let done = match (theirs.get(id), ours.get(id)) {
-                (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
-                (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
+                (Some(_), None) if was_on_both => deleted("the namespace was deleted locally, but kept in the remote registry"),
+                (None, Some(_)) if was_on_both => deleted("the namespace was deleted in the remote registry, but kept locally"),
                 (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.add_namespace(id.as_str(), &here.name, &here.description);
@@ -85,7 +85,7 @@ impl SyncWorker {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
-                // Nacos rejects every request for some IDs.
+                // Nacos rejects every request for some namespace IDs.
                 Err(ClientError::Refused(reason)) => failures.push(format!("namespace {id}: {reason}")),
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.lock_sync_state().namespaces.extend([id]),

@@ -1,4 +1,4 @@
-//! Config and service names that have changed and are waiting to be compared.
+//! Config and service names that have changed and are waiting to be compared between the two registries.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -11,10 +11,12 @@ use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::RegistryEvent;
 use domain::state::Event;
 
-/// Maximum number of pending names per side. Above this limit, everything is compared.
+/// Maximum number of changed config or service names that are queued per registry. Above this limit,
+/// everything is compared.
 const PENDING_MAX: usize = 20_000;
 
-/// Local changes. They are only recorded while this node runs the sync.
+/// Local config and service changes that are waiting to be synced. They are only recorded while this node
+/// runs the registry sync.
 #[derive(Debug, Default)]
 pub struct LocalChanges {
     is_recording: AtomicBool,
@@ -22,18 +24,18 @@ pub struct LocalChanges {
     pub(super) services: PendingNames<ServiceKey>,
 }
 
-/// Guard that enables recording until it is dropped.
+/// Guard that enables recording of local changes for registry sync until it is dropped.
 #[derive(Debug)]
 pub(super) struct RecordingGuard<'a>(&'a LocalChanges);
 
 impl LocalChanges {
-    /// Begins to record changes.
+    /// Begins to record local config and service changes for registry sync.
     pub(super) fn start_recording(&self) -> RecordingGuard<'_> {
         self.is_recording.store(true, Ordering::Release);
         RecordingGuard(self)
     }
 
-    /// Records changes of the replicated state. Called on the applier's thread; never blocks.
+    /// Records changes of the replicated state. Called on the Raft apply thread; never blocks.
     pub fn on_state_events(&self, events: &[Event]) {
         if !self.is_recording.load(Ordering::Acquire) {
             return;
@@ -69,11 +71,11 @@ impl Drop for RecordingGuard<'_> {
     }
 }
 
-/// Names that have changed on one side and have not been compared yet.
+/// Config or service names that have changed in one registry and have not been synced yet.
 #[derive(Debug)]
 pub(super) struct PendingNames<K> {
     names: Mutex<HashSet<K>>,
-    /// Set when names may be missing: a connection has ended, or there are too many.
+    /// Set when changes may have been missed: a notification connection has closed, or the set overflowed.
     is_incomplete: AtomicBool,
     wake: Notify,
 }
@@ -116,7 +118,7 @@ impl<K: Eq + Hash> PendingNames<K> {
         self.wake.notify_one();
     }
 
-    /// The names that were added since the last call; `None` if some may be missing.
+    /// Takes the changed names that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
         let names = std::mem::take(&mut *self.lock_names());
         (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)

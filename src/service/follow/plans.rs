@@ -23,11 +23,12 @@ use domain::state::NAMING_BATCH_MAX;
 
 /// An instance synced from the remote registry that must be registered, updated or removed locally.
 type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
-/// An instance sync record to store or remove.
+/// The last-synced record of an instance, to store or remove.
 type InstanceSyncRecordChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
 
 impl SyncWorker {
-    /// Executes plans. `compared` has the local instances from which each was computed. `total` counts all services. Returns the pending removals.
+    /// Executes service sync plans. `compared` has the local instances from which each was computed. `total`
+    /// counts all services. Returns the pending removals.
     pub(super) async fn execute_plans(
         &self,
         pool: &mut RemoteClientPool,
@@ -51,20 +52,21 @@ impl SyncWorker {
                         .drain(..)
                         .map(|(at, copy)| (service.clone(), at, copy)),
                 ),
-                // Leave the synced instances unchanged: they are needed to detect what has changed remotely.
+                // Leave the mirrored instances unchanged: they are needed to detect what has changed
+                // remotely.
                 Err(error) => self
                     .lock_sync_state()
                     .set_service_failure(service, Some(error.to_string())),
             }
         }
-        // Register synced instances before removing others, so that no service is left without instances.
+        // Register mirrored instances before removing others, so that no service is left without instances.
         copies.sort_by_key(|(.., copy)| copy.is_none());
         self.store_synced_instances(copies).await?;
         self.apply_remote_changes(pool, plans).await?;
         Ok(removing)
     }
 
-    /// Drops from the plans all removals that may not be executed yet.
+    /// Removes from the sync plans all instance deletions that are not confirmed yet.
     fn filter_removals(
         &self,
         plans: &mut [(ServiceKey, SyncPlan)],
@@ -113,8 +115,9 @@ impl SyncWorker {
         removing
     }
 
-    /// Applies the local changes of a plan that was computed from `compared`. A persistent instance that was edited or
-    /// deleted since then is left to the next comparison, because the plan would undo that change.
+    /// Applies the local changes of a service sync plan that was computed from `compared`. A persistent
+    /// instance that was edited or deleted since then is left to the next comparison, because the plan would
+    /// undo that change.
     async fn apply_local_changes(
         &self,
         service: &ServiceKey,
@@ -164,7 +167,8 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Sends the remote requests of some plans, and stops tracking the synced instances that were removed.
+    /// Sends the writes of these sync plans to the remote registry, and stops tracking the mirrored instances
+    /// that were removed.
     pub(super) async fn apply_remote_changes(
         &self,
         pool: &mut RemoteClientPool,
@@ -174,7 +178,7 @@ impl SyncWorker {
             !(plan.writes.is_empty() && plan.finished_copies.is_empty() && plan.removed.is_empty())
         });
         if plans.iter().any(|(_, plan)| !plan.finished_copies.is_empty()) {
-            // A heartbeat in flight would register the removed instance again.
+            // Wait for heartbeats in flight, which would register the removed instance again.
             drop(self.heartbeat_lock.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
@@ -243,8 +247,8 @@ impl SyncWorker {
         match write.operation {
             WriteOperation::Register => client.register_instance(namespace, &one).await?,
             WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
-            // Skip this on rnacos, where removing the overrides would also hide the same keys in the
-            // registered metadata.
+            // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide
+            // the same keys in the registered metadata.
             WriteOperation::Unmark if product == Product::Own => {}
             WriteOperation::Unmark => {
                 let names = [&HEARTBEAT_METADATA_KEYS[..], &[SYNC_MARKER_METADATA_KEY]].concat();
@@ -282,7 +286,7 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Stores instance sync records in the Raft log, then in memory.
+    /// Stores the last-synced records of instances in the Raft log, then in memory.
     async fn store_instance_sync_records(&self, notes: Vec<InstanceSyncRecordChange>) -> Result<()> {
         let stored = notes
             .iter()

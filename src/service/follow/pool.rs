@@ -14,7 +14,7 @@ const REQUEST_LIMITS: Limits = Limits {
     body_bytes: 256 << 20,
 };
 
-/// Number of concurrent requests per loop.
+/// Number of concurrent requests to the remote registry per sync loop.
 pub(super) const WORKERS: usize = 16;
 
 /// A client for one node of the remote registry. It connects on its first request.
@@ -35,14 +35,14 @@ pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
 /// Clients for the node of the remote registry that is responding.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RemoteClientPool {
-    /// The first client is used for single requests, and has the latest token.
+    /// The pooled clients. The first is used for single requests, and has the latest token.
     clients: Vec<Client>,
     /// A client from before an outage. Its token is tried first, because Nacos rejects logins for a few seconds after
     /// it starts.
     previous_client: Option<Client>,
-    /// Position of the node among the addresses of the task.
+    /// Index of the connected remote node in the registry sync task's address list.
     node: usize,
-    /// The remote product. Valid while there are clients.
+    /// The kind of remote server, such as Nacos or r-nacos. Valid only while connected.
     pub(super) product: Product,
 }
 
@@ -90,7 +90,7 @@ impl RemoteClientPool {
         }
     }
 
-    /// The client for single requests.
+    /// The client for requests that are not spread across the pool.
     pub(super) fn primary_client(&mut self) -> Result<&mut Client> {
         let missing = || SyncError::Transient("not connected to the remote registry".to_owned());
         self.clients.first_mut().ok_or_else(missing)

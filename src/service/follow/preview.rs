@@ -1,5 +1,4 @@
-//! Computes the initial sync of a task without executing it, so that operators can review it before anything is
-//! written.
+//! Dry run of a registry sync task: lists its initial writes, so that operators can review them first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use domain::follow::{
 use domain::model::{Endpoint, NamespaceId, ServiceKey, UnknownNamespace};
 use engine::error::Error;
 
-/// The writes of the initial sync.
+/// The writes that starting a registry sync task would make.
 #[derive(Debug, Default, Serialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -30,8 +29,8 @@ use engine::error::Error;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Preview {
-    /// Whether a sync base (the last state known to be equal on both sides) shows which side has changed. Without one,
-    /// everything that exists on only one side counts as new.
+    /// Whether a last-synced state shows which registry has changed an item. Without it, every item that
+    /// exists in only one registry counts as new.
     pub has_base: bool,
     /// Writes to the remote registry.
     pub there: Vec<PlannedWrite>,
@@ -52,7 +51,7 @@ pub struct PlannedWrite {
     pub item: String,
     /// `create`, `update` or `delete`.
     pub action: &'static str,
-    /// Whether the write discards a change on the side that it writes to.
+    /// Whether the write discards a change in the target registry.
     pub is_conflict: bool,
 }
 
@@ -110,7 +109,8 @@ fn write_action_name(exists: bool) -> &'static str {
     if exists { "update" } else { "create" }
 }
 
-/// Compares both sides, and selects the sync bases that the task uses. With `ignores_base`, it selects none.
+/// Compares both registries, and selects the stored last-synced states that the sync task starts from. With
+/// `ignores_base`, it selects none.
 pub(super) async fn preview(
     parts: &Arc<SyncDependencies>,
     task: &mut SyncTask,
@@ -139,7 +139,7 @@ pub(super) async fn preview(
             .extend(matching_registries(&base, &addresses, |key| theirs.md5(key)));
         task.bases.sort_unstable();
         task.bases.dedup();
-        // Below the feature level that stores a sync base, only the sync records of a running task exist.
+        // At older feature levels, the last-synced state is kept only while a registry sync task is running.
         task.bases.retain(|_| parts.follow.supports_sync_base());
         tools.worker = open_worker(parts, task).await?;
     }
@@ -165,7 +165,7 @@ async fn open_worker(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<A
         .task_and_report()?
         .map_or_else(SyncReport::default, |(_, report)| report);
     let follower = SyncWorker::open(parts, task.clone(), report, false).await;
-    Ok(follower.ok_or_else(|| Error::Internal("failed to read the sync base".to_owned()))?)
+    Ok(follower.ok_or_else(|| Error::Internal("failed to read the last-synced state of the remote registry".to_owned()))?)
 }
 
 /// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.

@@ -1,4 +1,4 @@
-//! Tracks the progress of the sync loops, and reports it to all nodes.
+//! Tracks the progress of the registry sync loops, and reports it to all nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,11 +13,12 @@ use crate::service::base::caller::Caller;
 use crate::service::base::failure_log::FailureLog;
 use engine::clock;
 
-/// Time without progress after which a loop counts as stalled.
+/// Time without progress after which a registry sync loop counts as stalled.
 const STALL_THRESHOLD: Duration = Duration::from_secs(5);
-/// Interval of the reports.
+/// Interval at which registry sync progress is reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
-/// Report interval before the first comparison has finished, and when a problem appears or clears.
+/// Shorter progress report interval, used before the first comparison of the registries has finished, and
+/// when a problem appears or clears.
 const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Identifies a sync loop.
@@ -29,24 +30,24 @@ pub(super) enum SyncLoopKind {
     Finish,
 }
 
-/// Progress of the sync loops.
+/// Progress of the registry sync loops.
 #[derive(Debug, Default)]
 pub(super) struct SyncProgress {
-    /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
-    /// complete.
+    /// When each sync loop last made progress. The first listing may take long, so a loop has no entry until
+    /// it is complete.
     last_progress: BTreeMap<SyncLoopKind, Instant>,
     errors: BTreeMap<SyncLoopKind, SyncError>,
 }
 
 impl SyncProgress {
-    /// Clears the error of an idle loop.
+    /// Clears the error of an idle sync loop.
     pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
         self.errors.remove(&part);
     }
 }
 
 impl SyncWorker {
-    /// Records that the remote registry has responded, and that a loop has completed its pending work.
+    /// Records that the remote registry has responded, and that a sync loop has completed its pending work.
     pub(super) fn record_progress(&self, part: SyncLoopKind) {
         self.report().heard_ms = clock::wall_ms();
         let mut progress = self.progress();
@@ -58,7 +59,7 @@ impl SyncWorker {
         }
     }
 
-    /// Records why a loop currently cannot continue.
+    /// Records why a sync loop currently cannot continue.
     pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
         let mut progress = self.progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
@@ -70,9 +71,9 @@ impl SyncWorker {
         progress.errors.insert(part, error.clone());
     }
 
-    /// Periodically reports the progress of this node to all nodes.
+    /// Periodically reports the registry sync progress to all nodes.
     pub(super) async fn report_periodically(&self) {
-        let failures = FailureLog::new("storing the sync progress");
+        let failures = FailureLog::new("storing the registry sync progress");
         let mut stored: Option<(SyncReport, Instant)> = None;
         loop {
             let reporting = self.reporting.lock().await;
@@ -95,7 +96,7 @@ impl SyncWorker {
         }
     }
 
-    /// Builds an up-to-date report.
+    /// Builds an up-to-date sync progress report.
     pub(super) fn current_report(&self) -> SyncReport {
         let mut report = self.report().clone();
         {

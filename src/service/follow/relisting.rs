@@ -11,10 +11,10 @@ use domain::follow::pause_after_comparison;
 /// of the time, or at most 10% if the lists are very long.
 const NOTIFIED_RELIST_DELAY_MIN: Duration = Duration::from_secs(5);
 const NOTIFIED_RELIST_DELAY_MAX: Duration = Duration::from_secs(60);
-/// Delay before the next full listing while removals are pending.
+/// Delay before the next full listing of the remote registry while deletions await confirmation.
 pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 
-/// The delays between full listings when there are no notifications.
+/// The delays between full listings of a remote registry that sends no change notifications.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RelistDelays {
     /// The delay as a multiple of the duration of the last listing.
@@ -30,7 +30,7 @@ pub(super) struct RelistSchedule {
 }
 
 impl RelistSchedule {
-    /// Requests a listing as soon as possible.
+    /// Requests a full listing of the remote registry as soon as possible.
     pub(super) fn request(&self) {
         self.wanted.notify_one();
     }
@@ -44,7 +44,8 @@ impl RelistSchedule {
             false => pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max),
         };
         let wanted = async {
-            // Listing never takes more than half of the time.
+            // Wait as long as the last listing took (at most the normal delay), to limit the load on the
+            // remote registry.
             sleep(took.min(pause)).await;
             self.wanted.notified().await;
         };

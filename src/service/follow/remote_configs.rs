@@ -19,25 +19,25 @@ struct NamespaceConfigs {
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
     /// Number of configs that the remote registry counts but does not list in `md5s`.
     unlisted_count: i64,
-    /// Unexplained difference in the number of configs at the last count.
+    /// Difference between the remote config count and the number of known configs, as of the last poll.
     unexplained: i64,
 }
 
 /// Result of comparing the remote config count of a namespace with the known configs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CountComparison {
-    /// The count matches.
+    /// The remote config count matches the known configs.
     Same,
     /// There are this many new configs.
     New(usize),
-    /// The count differs for the first time.
+    /// The remote config count differs from the known configs for the first time.
     Different,
     /// Like [`CountComparison::Different`], but the previous count differed too. A full listing is needed.
     StillDifferent,
 }
 
 impl RemoteConfigs {
-    /// An empty list for each of these namespaces.
+    /// Creates an empty config list for each of these namespaces.
     pub(super) fn for_namespaces(namespaces: &[NamespaceId]) -> RemoteConfigs {
         let lists = namespaces
             .iter()
@@ -83,7 +83,7 @@ impl RemoteConfigs {
         }
     }
 
-    /// All names that the registry lists in a namespace, sorted.
+    /// All config names that the remote registry lists in a namespace, sorted.
     pub(super) fn names(&self, namespace: &NamespaceId) -> Vec<&ConfigKey> {
         let list = self.lists.get(namespace.as_str());
         list.into_iter().flat_map(|list| list.md5s.keys()).collect()
@@ -96,7 +96,7 @@ impl RemoteConfigs {
         }
     }
 
-    /// Compares a new count with the known configs.
+    /// Compares the remote registry's latest config count with the known configs.
     pub(super) fn compare_count(&mut self, namespace: &NamespaceId, count: u64) -> CountComparison {
         let Some(list) = self.lists.get_mut(namespace.as_str()) else {
             return CountComparison::Same;
@@ -111,8 +111,8 @@ impl RemoteConfigs {
         }
     }
 
-    /// Adopts the counts of a newer full listing. Returns the configs that differ between the listing and the
-    /// known state.
+    /// Adopts the config counts of a newer full listing. Returns the configs that differ between the listing
+    /// and the known state.
     pub(super) fn diff_with_listing(&mut self, newer: &RemoteConfigs) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         for (id, list) in &mut self.lists {
@@ -133,7 +133,7 @@ impl RemoteConfigs {
 }
 
 /// Whether a config is synced. The marker config, which names the syncing cluster, is excluded, because it
-/// differs between the two sides.
+/// differs between the two registries.
 pub(super) fn is_synced(key: &ConfigKey) -> bool {
     key.is_storable() && !(key.data_id() == MARKER_CONFIG.2 && key.group() == MARKER_CONFIG.1)
 }

@@ -9,15 +9,15 @@ use domain::follow::{RemovalDecision, SYNC_STRING_BYTES_MAX};
 /// Time without a response from the remote registry after which the data synced from it counts as stale, in
 /// milliseconds.
 const STALE_THRESHOLD_MS: i64 = 30_000;
-/// Maximum number of names in each list.
+/// Maximum number of names in each list of the sync progress report.
 pub(super) const NAMES_MAX: usize = 100;
 
-/// Progress of the sync.
+/// Progress of the registry sync.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct SyncReport {
-    /// The node that runs the sync.
+    /// The node that runs the registry sync.
     pub node: u64,
     /// Start time, as Unix time in milliseconds.
     pub since_ms: i64,
@@ -27,7 +27,7 @@ pub struct SyncReport {
     pub configs_ms: i64,
     /// Start of the last full comparison of instances, as Unix time in milliseconds; 0 if there was none.
     pub instances_ms: i64,
-    /// Number of configs that are equal on both sides.
+    /// Number of configs that are equal in both registries.
     pub configs: u64,
     /// Number of instances that were synced from the remote registry to this cluster.
     pub copies_here: u64,
@@ -37,20 +37,20 @@ pub struct SyncReport {
     pub registered_there: u64,
     /// Number of instances that applications have registered in this cluster.
     pub registered_here: u64,
-    /// Pending removals of configs.
+    /// Config deletions that have not been synced yet, because they await confirmation.
     pub config_removals: PendingRemovals,
-    /// Pending removals of instances.
+    /// Instance deletions that have not been synced yet, because they await confirmation.
     pub instance_removals: PendingRemovals,
     /// The error that currently prevents syncing; empty if there is none.
     pub error: String,
     /// Whether the error requires operator action.
     pub needs_operator: bool,
-    /// Time for which copying has been stalled, in milliseconds; 0 below five seconds.
+    /// Time for which the registry sync has been stalled, in milliseconds; 0 if less than five seconds.
     pub standstill_ms: u64,
-    /// Number of services and configs for which applications have received different data on the two sides for ten
-    /// seconds.
+    /// Number of services and configs for which applications have received different data from the two
+    /// registries for ten seconds.
     pub difference_count: u64,
-    /// The first differences, up to the list limit, each with its reason.
+    /// Differences between the two registries (truncated if there are many), each with its reason.
     pub differences: Vec<String>,
     /// The cluster that syncs with the remote registry instead of this one; empty if there is none.
     pub displaced_by: String,
@@ -68,21 +68,23 @@ pub struct SyncReport {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct HandoverState {
-    /// ID of the cluster at the other site; empty until it is known.
+    /// ID of the remote rnacos cluster that is replicated; empty until it is known.
     pub(super) site: String,
-    /// Set if a different cluster now responds at the site's address.
+    /// Set if a different cluster now responds at the remote address, as after a restore from backup.
     pub(super) restored: Option<RestoredSite>,
-    /// Namespaces that have existed on both sides. If one is missing on a side, it was deleted there.
+    /// Namespaces that have existed in both registries. If one is missing in one of them, it was deleted
+    /// there.
     pub(super) namespaces: BTreeSet<String>,
 }
 
-/// A different cluster that responds at the address of the other site.
+/// A remote cluster whose ID has changed, probably because it was restored from a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct RestoredSite {
-    /// ID of the cluster.
+    /// New ID of the remote cluster.
     pub(super) site: String,
-    /// Number of operator confirmations at the time of detection. The next confirmation accepts the cluster.
+    /// Value of the operator confirmation counter when the ID change was detected. The next confirmation
+    /// accepts the new ID.
     pub(super) confirmed: u64,
 }
 
@@ -92,14 +94,14 @@ impl HandoverState {
     }
 }
 
-/// Numbers of pending removals.
+/// Counts of deletions that registry sync is holding back until they are confirmed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct PendingRemovals {
     /// Number of removals that are waiting to be confirmed by another full listing.
     pub waiting: u64,
-    /// Removals that an operator must confirm.
+    /// Number of deletions that an operator must confirm.
     pub unconfirmed: u64,
 }
 
@@ -115,7 +117,7 @@ impl PendingRemovals {
 }
 
 impl SyncReport {
-    /// Number of pending removals.
+    /// Number of config and instance deletions that await confirmation.
     pub(super) fn pending_removal_count(&self) -> u64 {
         self.config_removals.sum() + self.instance_removals.sum()
     }
@@ -156,14 +158,14 @@ impl SyncReport {
             && (self.pending_removal_count(), &self.kept) == (newer.pending_removal_count(), &newer.kept)
     }
 
-    /// Time since the last full comparison of both sides, in milliseconds.
+    /// Time since the last full comparison of both registries, in milliseconds.
     pub(super) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
         let compared_ms = self.configs_ms.min(self.instances_ms);
         (compared_ms > 0).then(|| (now_ms - compared_ms).max(0))
     }
 
-    /// Number of synced instances that may be stale because the remote registry does not respond. Includes configs if
-    /// they are synced read-only.
+    /// Number of mirrored instances that may be stale because the remote registry does not respond. Includes
+    /// configs if they are synced read-only.
     pub(super) fn stale_item_count(&self, is_read_only: bool, now_ms: i64) -> u64 {
         if now_ms - self.heard_ms <= STALE_THRESHOLD_MS {
             return 0;

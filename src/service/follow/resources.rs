@@ -20,7 +20,7 @@ const NOT_COPIED_FROM_NACOS: &str =
     "gray versions, config history, service settings: use `rnacos import` to copy them";
 
 impl SyncWorker {
-    /// Compares prompts and skills once.
+    /// Compares prompts and skills between the two registries once.
     pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
         let namespaces = self.lock_sync_state().namespaces.clone();
         let (mut failures, mut left) = (
@@ -106,8 +106,9 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Adds a version locally. In a read-only synced namespace, also updates the state, labels and settings of an
-    /// existing version. Content is never replaced, because no history would keep it.
+    /// Copies a prompt or skill version to this cluster. In a read-only synced namespace, also updates the
+    /// state, labels and settings of an existing version. Content is never replaced, because no history would
+    /// keep it.
     async fn copy_version(&self, client: &mut Client, mut copy: ExportedAiVersion) -> Result<()> {
         let (resources, overwrites) = (&self.services.resources, self.task.is_read_only);
         match resources.differing_fields(&copy, copy.md5)? {

@@ -1,4 +1,4 @@
-//! Reads the services of both sides.
+//! Reads the services of both registries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +73,8 @@ impl SyncWorker {
     ) -> Result<RemoteService> {
         let mut there = RemoteService::default();
         let Some(first) = listed.first().filter(|_| service.is_storable()) else {
-            // An empty service may later be used for the other kind of instance.
+            // Forget whether an empty service was ephemeral or persistent: its next instance may be of either
+            // kind.
             self.lock_sync_state().kinds.remove(service);
             return Ok(there);
         };
@@ -108,7 +109,7 @@ impl SyncWorker {
                 false => drop(there.persistent.insert(endpoint, registered)),
             }
         }
-        // Servers list the same instances in a different order each time.
+        // Sort the instances, because servers list them in a different order each time.
         there
             .ephemeral
             .sort_by(|one, other| one.endpoint.cmp(&other.endpoint));
@@ -195,7 +196,7 @@ pub(super) fn has_sync_marker(instance: &FullInstance, cluster: &str) -> bool {
         .is_some_and(|created| created == cluster)
 }
 
-/// Replaces the sync marker in the metadata with one that shows that the synced instance was removed.
+/// Replaces the sync marker in the metadata with one that shows that the mirrored instance was removed.
 pub(super) fn set_removed_marker(copy: &mut FullInstance) {
     copy.metadata
         .insert(SYNC_MARKER_METADATA_KEY.to_owned(), String::new());

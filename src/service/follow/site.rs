@@ -1,7 +1,8 @@
 //! Replication from another site: an rnacos cluster, of whose namespaces this one keeps read-only copies.
 //!
-//! Local applications read the configs of the other site, and discover its instances alongside local ones. Nothing is
-//! written to the other site. Its data can only be changed there; `ReplicatedLog` rejects local changes.
+//! Local applications read the configs of the remote site, and discover its instances alongside local ones.
+//! Nothing is written to the remote site. Its data can only be changed there; `ReplicatedLog` rejects local
+//! changes.
 
 use http::Method;
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ use domain::model::NamespaceId;
 /// The route that returns [`SiteInfo`].
 const SITE_INFO_ROUTE: &str = "/v3/console/rnacos/follow/site";
 
-/// The information that a cluster provides to a cluster that copies from it.
+/// The ID and read-only namespaces of a cluster, as reported to a cluster that replicates from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -25,19 +26,19 @@ pub struct SiteInfo {
     pub copies: Vec<CopiedNamespace>,
 }
 
-/// A namespace that belongs to another site.
+/// A read-only namespace that is replicated from another rnacos cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct CopiedNamespace {
     /// ID of the namespace.
     pub namespace_id: String,
-    /// Address of the site to which it belongs.
+    /// Address of the cluster that owns the namespace.
     pub from: String,
 }
 
 impl RegistrySync {
-    /// Returns the site information of this cluster.
+    /// Returns this cluster's ID and its read-only replicated namespaces.
     pub fn site_info(&self) -> SiteInfo {
         let task = self.state.sync_task().filter(|task| task.is_read_only);
         let copies = task.iter().flat_map(|task| {
@@ -70,7 +71,8 @@ async fn query_site(client: &mut Client) -> client::Result<SiteInfo> {
     serde_json::from_value(response).map_err(|error| ClientError::Refused(error.to_string()))
 }
 
-/// Checks that the cluster `id` can copy the namespaces of a task. Returns the ID of the other site.
+/// Checks that the cluster `id` can copy the namespaces of a registry sync task. Returns the ID of the remote
+/// site.
 ///
 /// # Errors
 /// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.

@@ -13,15 +13,16 @@ use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use engine::clock;
 
-/// Minimum delay between two passes.
+/// Minimum delay between two passes of the low-frequency sync loop.
 const PASS_DELAY_MIN: Duration = Duration::from_secs(10);
-/// Maximum delay, unless a pass takes longer.
+/// Maximum delay between two sync passes, unless a pass takes longer.
 const PASS_DELAY_MAX: Duration = Duration::from_mins(1);
-/// Within these bounds, the delay is this multiple of the duration of the previous pass.
+/// The delay between sync passes is this multiple of the previous pass's duration, clamped to the minimum and
+/// maximum.
 const PASS_DELAY_FACTOR: u32 = 9;
 
 impl SyncWorker {
-    /// Runs the slow sync until the future is dropped.
+    /// Periodically syncs the data that has no change notifications, until the future is dropped.
     pub(super) async fn run_slow_sync(&self) {
         let (mut pool, mut equal_variants) = (RemoteClientPool::default(), HashSet::new());
         loop {
@@ -31,8 +32,9 @@ impl SyncWorker {
                     .clamp(PASS_DELAY_MIN, PASS_DELAY_MAX)
                     .max(started.elapsed()),
                 Err(error) => {
-                    // The other loops report an unresponsive registry.
-                    tracing::debug!(%error, "failed to compare gray versions, prompts and skills; will retry");
+                    // Log at debug level only: the other sync loops already report an unresponsive remote
+                    // registry.
+                    tracing::debug!(%error, "failed to compare gray versions, prompts and skills with the remote registry; will retry");
                     pool.handle_error(&error);
                     PASS_DELAY_MIN
                 }

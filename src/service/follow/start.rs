@@ -1,4 +1,4 @@
-//! Checks that run before a sync task is started or changed.
+//! Checks that run before a registry sync task is started or changed.
 
 use std::sync::Arc;
 
@@ -12,12 +12,12 @@ use domain::follow::{SyncEditRejection, address_to_store};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
-/// Options for starting a sync.
+/// Options for starting a registry sync task.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncOptions {
     /// Whether to take over from another cluster that is syncing with the registry.
     pub take_over: bool,
-    /// Whether to ignore the sync base of earlier imports, exports and tasks.
+    /// Whether to ignore the last-synced state recorded by earlier imports, exports and registry sync tasks.
     pub ignores_base: bool,
 }
 
@@ -59,22 +59,23 @@ impl SyncDependencies {
 }
 
 impl RegistrySync {
-    /// Validates and completes a task. Unless it is a dry run, this also writes this cluster's marker to the remote
-    /// registry.
+    /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
+    /// cluster's marker to the remote registry.
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
         self.log
-            .require_feature(Feature::Sync, "syncing with another registry needs")?;
+            .require_feature(Feature::Sync, "registry sync tasks")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
         if task.uses_sync_options() {
-            let what = "syncing with multiple addresses or with decryption needs";
+            let what = "registry sync tasks with multiple addresses or with decryption";
             self.log.require_feature(Feature::SyncOptions, what)?;
         }
-        // Nothing may be written to the remote registry if this cluster rejects the task.
+        // Nothing may be written to the remote registry if this cluster rejects the sync task.
         self.log.catch_up().await?;
         let before = self.task_and_report()?;
         if let Some((before, _)) = &before {
-            // The state machine compares full URLs, and version 0.3 may have stored this one with credentials.
+            // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
+            // with credentials.
             if before.public_url() == *task.url {
                 task.url.clone_from(&before.url);
             }

@@ -1,4 +1,5 @@
-//! Reads and writes the sync base: the last state known to be equal on both sides (`domain::follow::base`).
+//! Reads and writes the last-synced state: the data last known to be equal in this cluster and a remote
+//! registry (`domain::follow::base`).
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};
 
 impl RegistrySync {
-    /// The complete sync base. The sync records of a running task count as the base for its registry. Blocks the
+    /// The last-synced state for all remote registries, including that of a running sync task. Blocks the
     /// thread.
     ///
     /// # Errors
@@ -34,12 +35,12 @@ impl RegistrySync {
         Ok(base)
     }
 
-    /// Whether the feature level of the cluster supports storing a sync base.
+    /// Whether the feature level of the cluster supports storing the last-synced state of remote registries.
     pub fn supports_sync_base(&self) -> bool {
         self.state.has_feature(Feature::SyncBase)
     }
 
-    /// The base entry of each of these items, for any registry.
+    /// The last-synced state of each of these items, for any remote registry.
     pub(in crate::service) async fn base_entries(
         &self,
         subjects: Vec<Option<SyncKey>>,
@@ -60,13 +61,14 @@ impl RegistrySync {
             .map_err(table_read_error)
     }
 
-    /// Stores and removes sync base entries. Skips synced namespaces, whose records are written only by the sync.
+    /// Stores and removes last-synced state entries. Skips synced namespaces, whose records are written only
+    /// by the registry sync.
     ///
     /// # Errors
     /// The feature level is below 5, or the Raft write fails.
     pub async fn store_base(&self, mut entries: Vec<(SyncKey, Option<SyncBaseEntry>)>) -> Result<()> {
         self.log
-            .require_feature(Feature::SyncBase, "the sync base needs")?;
+            .require_feature(Feature::SyncBase, "last-synced state records")?;
         if let Some((task, _)) = self.task_and_report()? {
             entries.retain(|(about, _)| !task.includes_namespace(&about.namespace_id()));
         }
@@ -80,7 +82,7 @@ impl RegistrySync {
         .await
     }
 
-    /// The complete sync base, for callers that must not block.
+    /// Reads the last-synced state for all remote registries, without blocking the async runtime.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -90,9 +92,9 @@ impl RegistrySync {
         read.map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Moves the sync base entries of the given registry IDs to `registry`. An import does not see what the
-    /// source has deleted, so those entries would otherwise remain only under the old ID, with nothing
-    /// linking them to the registry.
+    /// Moves the last-synced state entries of the given registry IDs to `registry`. An import does not see
+    /// what the source has deleted, so those entries would otherwise remain only under the old ID, with
+    /// nothing linking them to the registry.
     ///
     /// # Errors
     /// Same as [`RegistrySync::store_base`].
@@ -108,7 +110,7 @@ impl RegistrySync {
         self.store_base(moved.collect()).await
     }
 
-    /// Stores sync records. A new record inherits any conflict noted in the record that it replaces.
+    /// Stores last-synced records. A new record inherits any conflict noted in the record that it replaces.
     pub(super) async fn update_sync_records(
         &self,
         mut notes: Vec<(SyncKey, Option<SyncRecord>)>,

@@ -24,12 +24,13 @@ use super::worker::SyncWorker;
 use domain::model::NamespaceId;
 use engine::clock;
 
-/// Interval at which the loop polls for new names and for competing clusters.
+/// Interval at which the remote registry is polled for new configs or services, and for another cluster
+/// syncing with it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay after a comparison, so that bursts of changes are copied in one batch.
+/// Delay after each comparison of the two registries, so that bursts of changes are copied in one batch.
 const BATCH_DELAY: Duration = Duration::from_millis(30);
 
-/// What a comparison covers.
+/// The resources that one comparison of the two registries covers.
 pub(super) enum ComparisonScope<K> {
     /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
     Listed(u64),
@@ -41,13 +42,13 @@ pub(super) enum ComparisonScope<K> {
 
 /// Result of polling the remote registry.
 pub(super) struct PollResult<K> {
-    /// Names that must be read and compared.
+    /// Configs or services that have changed remotely, and must be read again and compared.
     pub(super) changed: Vec<K>,
-    /// Names that must only be compared, because an action is due.
+    /// Configs or services with a sync action due. They are compared without being read again.
     pub(super) due: Vec<K>,
     /// Whether a full listing is needed to find out what has changed.
     pub(super) wants_list: bool,
-    /// Whether removals are waiting for another listing.
+    /// Whether deletions are waiting to be confirmed by another full listing.
     pub(super) is_removing: bool,
 }
 
@@ -70,7 +71,8 @@ impl<K: WatchableKey> SyncContext<K> {
         }
     }
 
-    /// Reuses the connections and namespaces for the other kind of resource.
+    /// Converts a context for syncing configs into one for services, or vice versa, keeping its connections
+    /// and namespaces.
     pub(super) fn for_other_kind<L: WatchableKey>(self) -> SyncContext<L> {
         SyncContext {
             pool: self.pool,
@@ -82,25 +84,25 @@ impl<K: WatchableKey> SyncContext<K> {
 
 /// A kind of resource that is synced. A value of this type is the known remote state of those resources.
 pub(super) trait SyncedKind: Sized + Send {
-    /// The name of one resource.
+    /// The name of one config or service.
     type Key: WatchableKey;
-    /// The section of the report for this kind.
+    /// The sync loop under which progress for this resource kind is reported.
     const PART: SyncLoopKind;
     /// Intervals between full listings when there are no notifications.
     const PAUSES: RelistDelays;
-    /// Number of changed names above which a full listing is faster.
+    /// Number of changed resources above which a full listing is faster than reading each one.
     const CHANGED_MAX: usize;
 
     /// The pending local changes of this kind.
     fn local_changes(changes: &LocalChanges) -> &PendingNames<Self::Key>;
-    /// Reads full listings.
+    /// Lists all resources of this kind in the remote registry.
     fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
     /// Subscribes to notifications for all resources.
     fn watch_all(&self, watch: &RemoteWatch<Self::Key>);
-    /// Resolves notifications to the names that they refer to.
+    /// Resolves change notifications to the configs or services that they refer to.
     fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
-    /// The names whose state differs in a newer listing. They are read again, because the listing may be
-    /// older than an individual read.
+    /// The resources whose known remote state differs from a newer full listing. They are read again, because
+    /// the listing may be older than an individual read.
     fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
     /// Polls for changes that notifications do not cover.
     fn poll(
@@ -113,7 +115,7 @@ pub(super) trait SyncedKind: Sized + Send {
         tools: &mut SyncContext<Self::Key>,
         names: &[Self::Key],
     ) -> impl Future<Output = Result<()>> + Send;
-    /// Compares both sides once, and copies what has changed.
+    /// Compares both registries once, and copies what has changed.
     fn compare(
         &mut self,
         tools: &mut SyncContext<Self::Key>,
@@ -121,7 +123,8 @@ pub(super) trait SyncedKind: Sized + Send {
     ) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Syncs both sides until the future is dropped. `confirmed` is the number of removals that an operator has confirmed.
+/// Syncs both registries until the future is dropped. `confirmed` is the number of removals that an operator
+/// has confirmed.
 pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut confirmed: u64) {
     let mut tools = SyncContext::new(follower);
     let mut watching = JoinSet::new();
@@ -146,7 +149,7 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     let mut subject = S::list(tools).await?;
     let took = started.elapsed();
     subject.watch_all(&tools.watch);
-    // An operator's confirmation applies only once, not to later removals.
+    // An operator's confirmation covers only the deletions that are pending now, not later ones.
     subject
         .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
@@ -164,7 +167,8 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     }
 }
 
-/// Periodically reads full listings and sends them to the loop. Takes the duration of the first listing as input.
+/// Periodically reads full listings of the remote registry and sends them to the sync loop. Takes the
+/// duration of the first listing as input.
 async fn relist_periodically<S: SyncedKind>(
     mut tools: SyncContext<S::Key>,
     lists: Sender<Result<S>>,
@@ -178,12 +182,12 @@ async fn relist_periodically<S: SyncedKind>(
         let started = clock::now();
         let listed = S::list(&mut tools).await;
         took = started.elapsed();
-        // The receiver lives as long as this future.
+        // The send cannot fail: the receiver lives as long as this future.
         drop(lists.send(listed).await);
     }
 }
 
-/// Syncs incremental changes from either side.
+/// Syncs incremental changes from either registry.
 async fn sync_incrementally<S: SyncedKind>(
     subject: &mut S,
     tools: &mut SyncContext<S::Key>,
@@ -234,7 +238,8 @@ async fn sync_incrementally<S: SyncedKind>(
         }
         subject.read(tools, &changed).await?;
         if follower.task.is_read_only && !changed.is_empty() {
-            // The data that was just read may come from a site that has just been restored, so verify its identity.
+            // The data that was just read may come from a remote cluster that was just restored from a
+            // backup, so verify its cluster ID.
             follower.verify_claim(tools.pool.primary_client()?).await?;
         }
         if let ComparisonScope::Changed(names) = &mut scope {
@@ -253,7 +258,8 @@ async fn sync_incrementally<S: SyncedKind>(
 }
 
 impl SyncWorker {
-    /// Records that a full comparison was made as of `at_ms`, as Unix time in milliseconds.
+    /// Records that a full comparison of the two registries was made as of `at_ms`, as Unix time in
+    /// milliseconds.
     fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
         self.record_progress(part);
         match part {

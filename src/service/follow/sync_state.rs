@@ -1,4 +1,5 @@
-//! The in-memory sync state of the leader. The part that a successor needs is in the replicated state.
+//! The in-memory registry sync state of the leader. The part that a successor needs is in the replicated
+//! state.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -14,15 +15,15 @@ use engine::clock;
 /// Initial backoff before a failed config copy is retried, unless the config changes first. It doubles with each
 /// failure.
 const RETRY_BACKOFF_MIN: Duration = Duration::from_secs(1);
-/// Maximum backoff.
+/// Maximum backoff before a failed config copy is retried.
 const RETRY_BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// Maximum length of a failure message in a report, in characters.
 const FAILURE_CHARS_MAX: usize = 200;
 
-/// The MD5s of a config on the two sides of the sync.
+/// The MD5s of a config in the two synced registries.
 pub(super) type Md5Pair = (Option<Md5>, Option<Md5>);
 
-/// A category of failures whose list is replaced as a unit.
+/// A category of sync failures. Each update replaces all failures of one category.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureCategory {
     Namespaces,
@@ -35,7 +36,7 @@ pub(super) enum FailureCategory {
 /// Why a config could not be copied.
 #[derive(Debug)]
 struct ConfigCopyFailure {
-    /// The MD5s of both sides at the time of the failure.
+    /// The MD5s of both registries at the time of the failure.
     pair: Md5Pair,
     reason: String,
     at: Instant,
@@ -43,22 +44,23 @@ struct ConfigCopyFailure {
     backoff: Duration,
 }
 
-/// The in-memory sync state of the leader.
+/// The in-memory registry sync state of the leader.
 #[derive(Debug, Default)]
 pub(super) struct SyncState {
     /// The synced namespaces.
     pub(super) namespaces: BTreeSet<NamespaceId>,
-    /// Namespaces that both sides had according to the sync base.
+    /// Namespaces that both registries had according to the last-synced state.
     pub(super) base_namespaces: Vec<NamespaceId>,
-    /// Configs that were equal on both sides.
+    /// The last-synced MD5s of each config.
     pub(super) configs: HashMap<ConfigKey, BaseMd5s>,
-    /// The sync state of each service.
+    /// The registry sync state of each service.
     pub(super) services: HashMap<ServiceKey, ServiceSyncState>,
     /// Whether each remote service is ephemeral, where the listings do not report it.
     pub(super) kinds: HashMap<ServiceKey, bool>,
-    /// Removals of configs, by the side from which they are removed.
+    /// Config deletions that await confirmation, by the registry in which they would be made.
     pub(super) config_removals: LocalAndRemote<RemovalGuard<ConfigKey>>,
-    /// Removals of persistent instances, by the side from which they are removed.
+    /// Deletions of persistent instances that await confirmation, by the registry in which they would be
+    /// made.
     pub(super) persistent_removals: LocalAndRemote<RemovalGuard<(ServiceKey, Endpoint)>>,
     /// Pending removals of instances that were synced from the remote registry.
     pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,
@@ -84,7 +86,7 @@ impl<T> LocalAndRemote<T> {
 }
 
 impl SyncState {
-    /// Restores a sync record from the replicated state.
+    /// Restores a last-synced record from the replicated state.
     pub(super) fn restore_record(&mut self, about: SyncKey, note: SyncRecord) {
         let (service, target, endpoint) = match (about, note) {
             (SyncKey::Config(key), SyncRecord::InSync { md5s, .. }) => {
@@ -100,12 +102,12 @@ impl SyncState {
         known.set_sync_record(target, &endpoint, Some(note));
     }
 
-    /// Whether any sync record was restored.
+    /// Whether any last-synced state was loaded from storage.
     pub(super) fn has_base(&self) -> bool {
         !(self.configs.is_empty() && self.services.is_empty() && self.base_namespaces.is_empty())
     }
 
-    /// Number of configs that are equal on both sides.
+    /// Number of configs that are equal in both registries.
     pub(super) fn equal_config_count(&self) -> u64 {
         let waiting = self.pending_config_removals().count();
         let failed = self.failed_configs().filter(|key| self.configs.contains_key(key));
@@ -131,7 +133,7 @@ impl SyncState {
         })
     }
 
-    /// Whether copying a config failed recently and neither side has changed since.
+    /// Whether copying a config failed recently and neither registry has changed since.
     pub(super) fn is_in_retry_backoff(&self, key: &ConfigKey, pair: Md5Pair) -> bool {
         let failure = self.config_failures.get(key);
         failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.backoff)
@@ -161,7 +163,7 @@ impl SyncState {
         }
     }
 
-    /// Sets or clears the copy failure of a service.
+    /// Sets or clears the registry sync error of a service.
     pub(super) fn set_service_failure(&mut self, service: &ServiceKey, reason: Option<String>) {
         match reason {
             Some(reason) => self.service_failures.insert(service.clone(), reason),
@@ -178,7 +180,7 @@ impl SyncState {
         self.other_failures.insert(topic, failures);
     }
 
-    /// The failures, for operators.
+    /// All current sync errors, formatted for operators.
     pub(super) fn failures(&self, max: usize) -> Vec<String> {
         let configs = self.config_failures.iter();
         let configs =

@@ -23,9 +23,9 @@ use client::{
 use domain::follow::SyncTask;
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 
-/// Maximum number of names per connection. Servers enforce per-client limits.
+/// Maximum number of watched configs or services per connection. Servers enforce per-client limits.
 const NAMES_PER_CONNECTION_MAX: usize = 50_000;
-/// Number of names that are subscribed in one batch.
+/// Number of configs or services that are subscribed in one batch.
 const SUBSCRIBE_BATCH_SIZE: usize = 1_000;
 /// Minimum delay before reconnecting after a connection has closed or failed.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 pub(super) const SYNC_MARKER_SERVICE: (&str, &str, &str) =
     (NamespaceId::PUBLIC, "DEFAULT_GROUP", "rnacos.follow");
 
-/// A name to subscribe to, with the version that was last read. Services have no version.
+/// A config or service to subscribe to, with the version that was last read. Services have no version.
 type WatchRequest<K> = (K, Option<Md5>);
 
 /// A config or service name that can be watched for notifications.
@@ -43,7 +43,8 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
     /// The SDK module (config or naming) that the watch connections report to the server.
     const MODULE: ConnectionModule;
 
-    /// The name that a notification is about. Notifications about services do not contain the namespace.
+    /// The config or service that a notification is about. Notifications about services do not contain the
+    /// namespace.
     fn from_notification(news: ChangeNotification) -> Option<Self>;
     /// Subscribes to notifications. Returns the names that may have changed since they were read.
     fn send_subscriptions(
@@ -76,9 +77,9 @@ impl<K> Default for RemoteWatch<K> {
     }
 }
 
-/// The connections, and the names that each is subscribed to.
+/// The gRPC connections to the remote registry, and the configs or services that each is subscribed to.
 struct Connections<K> {
-    /// Each connection with its number of names.
+    /// Each connection with its number of subscriptions.
     senders: Vec<(RequestSender, usize)>,
     known: HashMap<K, usize>,
     /// Receiver tasks, which return the reason why their connection closed.
@@ -86,8 +87,8 @@ struct Connections<K> {
 }
 
 impl<K: WatchableKey> RemoteWatch<K> {
-    /// Requests notifications for these names. For a config, also reports the version that was read, because some
-    /// servers repeat a notification until then.
+    /// Requests notifications for these configs or services. For a config, also reports the version that was
+    /// read, because some servers repeat a notification until then.
     pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
         self.watch_requests().extend(wishes);
         self.request_added.notify_one();
@@ -196,7 +197,8 @@ impl<K: WatchableKey> RemoteWatch<K> {
         Ok(())
     }
 
-    /// Subscribes to the requested names, each on its connection. Returns the names that must be read again.
+    /// Subscribes to the requested configs or services, each on its assigned connection. Returns the ones
+    /// that must be read again.
     async fn subscribe_requested(
         self: &Arc<Self>,
         client: &mut Client,

@@ -1,4 +1,4 @@
-//! State shared by the sync loops.
+//! State shared by the registry sync loops.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -15,10 +15,10 @@ use crate::service::naming::ServiceRegistry;
 use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
 
-/// The services that the sync reads and writes.
+/// The services that the registry sync reads and writes.
 #[derive(Debug)]
 pub struct SyncDependencies {
-    /// The task and its sync state.
+    /// Stores the registry sync task and its last-synced state.
     pub follow: Arc<RegistrySync>,
     /// Configs of this cluster.
     pub configs: Arc<Configs>,
@@ -30,25 +30,27 @@ pub struct SyncDependencies {
     pub resources: Arc<AiResources>,
 }
 
-/// The sync worker, which runs on the leader.
+/// The registry sync worker, which runs on the leader.
 pub(super) struct SyncWorker {
     pub(super) services: Arc<SyncDependencies>,
     pub(super) task: SyncTask,
-    /// The removals that an operator has just confirmed.
+    /// The pending deletions that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
-    /// Read-locked during each heartbeat. Code that removes synced instances takes the write lock to wait for
-    /// heartbeats in flight.
+    /// Read-locked during each heartbeat. Code that removes mirrored instances takes the write lock to wait
+    /// for heartbeats in flight.
     pub(super) heartbeat_lock: RwLock<()>,
-    /// Held while the namespaces of both sides are compared.
+    /// Held while the namespaces of both registries are compared.
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
-    /// Held from reading the report until it is stored, so that an older report does not replace a newer one.
+    /// Held from reading the progress report until it is stored, so that an older report does not replace a
+    /// newer one.
     pub(super) reporting: tokio::sync::Mutex<()>,
     sync_state: Mutex<SyncState>,
     report: Mutex<SyncReport>,
     progress: Mutex<SyncProgress>,
 }
 
-/// Maximum numbers of removals that an operator has confirmed: the numbers that the status showed.
+/// Number of pending deletions that an operator saw in the sync status and confirmed. No more than these are
+/// executed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ConfirmedRemovals {
     pub(super) configs: u64,
@@ -56,7 +58,8 @@ pub(super) struct ConfirmedRemovals {
 }
 
 impl SyncWorker {
-    /// Loads the sync state of the task. `None` if it cannot be read at the moment.
+    /// Creates a worker from the stored state of the registry sync task. `None` if that state cannot be read
+    /// at the moment.
     pub(super) async fn open(
         parts: &Arc<SyncDependencies>,
         task: SyncTask,

@@ -23,7 +23,7 @@ fn pattern_request(known: &[&str], initializing: bool) -> PatternWatchRequest<Co
     }
 }
 
-/// A push that was sent: its subject, its content, and the configs that it reports.
+/// A push that was sent: its key, its content, and the configs that it reports.
 type SentPush = (FuzzyPushKey<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
 
 /// Sends everything that is due; `there` are the existing names.
@@ -190,7 +190,7 @@ async fn cancelled_or_replaced_watch_gets_no_more_pushes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replaced_state_is_compared_with_known_names() {
+async fn snapshot_install_pushes_diff_against_known_names() {
     let mut teller = FuzzyNotifier::default();
     teller.start_diff_sync(
         MATCH_ALL_PATTERN.into(),

@@ -20,13 +20,13 @@ const SCAN_BATCH_SIZE: usize = 256;
 
 /// A kind of name that patterns can match, and how this node finds such names.
 pub trait Watchable: GroupedKey {
-    /// The watches of patterns on this node.
+    /// The fuzzy watches of this resource kind on this node.
     fn push(services: &Services) -> &Arc<FuzzyPush<Self>>;
 
     /// The resource that permissions are checked against.
     fn resource(&self) -> Resource<'_>;
 
-    /// True if the name exists.
+    /// True if a config or service with this name exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
     /// The names that match a pattern, up to one more than the limit. This may take long and must be called

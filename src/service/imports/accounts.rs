@@ -39,7 +39,7 @@ impl Access {
         let here = directory.user(&it.user);
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
-            // Otherwise the importing user could no longer log in.
+            // Keep the password of the user who runs the import, who could otherwise no longer log in.
             return Ok(ItemImportResult::new(
                 Outcome::Equal,
                 "kept the existing password because you are logged in as this user",

@@ -17,10 +17,10 @@ use engine::error::{Error, Result};
 /// MD5 that no content has: the config is only written if it does not exist.
 const CREATE_ONLY_MD5: &str = "0";
 
-/// Number of recent changes of a config that are searched for the change of its beta version.
+/// Number of recent history rows of a config that are searched for its last beta publish.
 const SCANNED_CHANGES_MAX: usize = 100;
 
-/// The differences from the local version; `None` if there is no local version.
+/// Describes how an imported config differs from the local version; `None` if there is no local version.
 fn describe_differences(
     here: Option<(Md5, Attributes)>,
     content: &str,
@@ -147,7 +147,7 @@ impl Configs {
         };
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
-            // The config already has a local history.
+            // Do not import history for a config that already has a local history.
             it.history.clear();
         }
         let has_history = !it.history.is_empty();

@@ -52,7 +52,7 @@ pub struct ImportJobs {
     persisted_status: Option<JobStatus>,
 }
 
-/// An import and its progress.
+/// An import job and its progress.
 #[derive(Debug)]
 struct Job {
     source: String,
@@ -106,11 +106,11 @@ pub struct JobStatus {
     ended_ms: i64,
     /// Number of items that were received from the source.
     taken: usize,
-    /// Number of configs among those items.
+    /// Number of configs among the items received from the source.
     configs: usize,
     /// Number of configs that the source has announced; 0 if unknown.
     configs_expected: usize,
-    /// Number of items and kinds of items that are not imported. `report` may list fewer.
+    /// Number of skipped items, plus item kinds that are skipped entirely. `report` may list fewer.
     left_out: usize,
     /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
@@ -445,7 +445,7 @@ async fn import_with_retry(
     let mut attempt = 1;
     loop {
         match importer.import(items.clone(), options).await {
-            // Items that an earlier attempt has written now compare as equal.
+            // Retrying the batch is safe: items that an earlier attempt wrote now compare as equal.
             Err(_) if attempt < BATCH_ATTEMPTS_MAX => sleep(Duration::from_secs(1)).await,
             done => return done,
         }

@@ -25,9 +25,9 @@ pub struct ImportSource(ImportSourceKind);
 enum ImportSourceKind {
     /// A running server.
     LiveServer(Box<Route>, Credentials, SourceProduct),
-    /// A running r-nacos that returns a transfer file for this token.
+    /// A running r-nacos that returns an export file for this backup token.
     Backup(Box<Route>, String),
-    /// A transfer file of r-nacos.
+    /// An r-nacos export file.
     File(Box<dyn Read + Send>),
 }
 
@@ -69,7 +69,7 @@ impl ImportSource {
         Ok(ImportSource(ImportSourceKind::Backup(Box::new(route), token)))
     }
 
-    /// A transfer file of r-nacos.
+    /// Creates a source that reads an r-nacos export file.
     pub fn from_file(file: impl Read + Send + 'static) -> ImportSource {
         ImportSource(ImportSourceKind::File(Box::new(file)))
     }
@@ -99,7 +99,7 @@ impl ImportSource {
             }
             ImportSourceKind::Backup(route, token) => {
                 let unstored = |reason: &dyn fmt::Display| {
-                    SourceError::Unreadable(format!("failed to store the backup of the source: {reason}"))
+                    SourceError::Unreadable(format!("failed to store the backup downloaded from the source registry: {reason}"))
                 };
                 let mut room = BACKUP_SIZE_LIMITS.iter();
                 let room = room.find_map(|bytes| {

@@ -59,7 +59,7 @@ pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStat
     page.add_integer(&names::LOG_FAILED, &[], u64::from(status.failure.is_some()));
 }
 
-/// Progress of each peer, as known to the leader.
+/// Renders the replication progress of each peer, as known to the leader.
 fn render_follower_metrics(page: &mut Page, status: &NodeStatus) {
     let peers = &status.raft.peers;
     let ids: Vec<String> = peers.iter().map(|peer| peer.id.to_string()).collect();

@@ -34,7 +34,8 @@ pub struct NamespaceSettingsView {
     errors: Vec<String>,
 }
 
-/// A change of the settings. It adds and removes individual keys, so that two users can edit the list concurrently.
+/// A change of namespace settings. It adds and removes individual keys, so that two users can edit the list
+/// concurrently.
 #[derive(Debug, Default)]
 pub struct SettingsChange {
     /// The new colour: `Some(None)` removes it, and `None` keeps it.
@@ -90,7 +91,7 @@ impl Services {
         self.access.check_caller_permission(caller, &needs)?;
         self.configs
             .log
-            .require_feature(Feature::NamespaceSettings, "namespace settings need")?;
+            .require_feature(Feature::NamespaceSettings, "namespace settings")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed
@@ -98,7 +99,7 @@ impl Services {
             .any(|key| key.is_empty() || key.len() > KEY_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "a key must be 1 to {KEY_BYTES_MAX} bytes long"
+                "an environment-specific config key must be 1 to {KEY_BYTES_MAX} bytes long"
             )));
         }
         let documents = self.documents();

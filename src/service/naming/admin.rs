@@ -1,5 +1,5 @@
-//! Operations on naming that go through the log: persistent instances, and settings of services, clusters and instances
-//! (nacos-protocol.md, "Services over HTTP").
+//! Operations on naming that go through the Raft log: persistent instances, and settings of services,
+//! clusters and instances (nacos-protocol.md, "Services over HTTP").
 //!
 //! Whether a service has instances is looked up in the registry of this node, because the replicated state does not
 //! contain ephemeral ones. The state machine checks its own part again when the command is applied. Two concurrent
@@ -253,8 +253,8 @@ impl ServiceRegistry {
         }
     }
 
-    /// Changes the settings of a cluster, which need not have instances. The checker must have been validated by
-    /// [`checker`].
+    /// Changes the settings of a cluster, which need not have instances. The checker must have been validated
+    /// by [`validate_health_checker`].
     ///
     /// # Errors
     /// The service does not exist, or the Raft write fails.
@@ -351,8 +351,9 @@ impl ServiceRegistry {
         self.put_override(&service, endpoint, patch, caller).await
     }
 
-    /// Changes an instance so that consumers see the values of `patch`. Enabling an instance that was taken offline
-    /// only removes that override. If its application has disabled it too, a second change overrides the application.
+    /// Changes an instance so that consumers see the values of `patch`. Enabling an instance that an operator
+    /// took offline first removes the operator override. If the application has disabled the instance too, a
+    /// second write overrides that.
     async fn put_override(
         &self,
         service: &ServiceKey,
@@ -401,7 +402,8 @@ impl ServiceRegistry {
     /// Sets the health of a persistent instance that has no health checks. The instance need not be known.
     ///
     /// # Errors
-    /// The service has ephemeral instances, this server checks the cluster, or the Raft write fails.
+    /// The service has ephemeral instances, health checks are enabled for the cluster, or the Raft write
+    /// fails.
     pub async fn set_health(
         &self,
         service: ServiceKey,
@@ -426,7 +428,8 @@ impl ServiceRegistry {
         });
         let kind = self.service_kind(&service);
         let is_ephemeral = kind == Some(Kind::Ephemeral);
-        // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
+        // Reject manual health updates for instances that are health-checked or send heartbeats. Nacos gives
+        // the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
             return Err(naming_rejection_error(
@@ -498,13 +501,15 @@ impl ServiceRegistry {
         }
     }
 
-    /// Returns the endpoint under which the registry stores an instance, whose address may be spelled differently.
+    /// Returns the endpoint under which the registry stores an instance, whose address may be formatted
+    /// differently.
     fn stored_endpoint(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
             .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
 
-    /// Same as [`Registry::listed_service_kind`].
+    /// Whether a listed service is ephemeral or persistent; an empty service has the kind of its last
+    /// instance.
     fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
             .with_registry(|registry, _| registry.listed_service_kind(service))
@@ -586,7 +591,7 @@ mod tests {
     }
 
     #[test]
-    fn only_runnable_checkers_are_accepted() {
+    fn only_supported_health_checkers_are_accepted() {
         assert!(validate_health_checker("{\"type\":\"TCP\"}").is_ok());
         assert!(matches!(
             validate_health_checker("{\"type\":\"NOSUCH\"}"),

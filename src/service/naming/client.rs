@@ -38,7 +38,8 @@ pub const BATCH_INSTANCES_MAX: usize = 10_000;
 const REMOVAL_BATCH_SIZE: usize = 1_000;
 /// Pause between two removal batches, so that other tasks can take the lock.
 const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
-/// Time for which the instances of a client that has moved stay listed. SDKs register them again within 3 s.
+/// Time for which the instances of a client that was redirected to another node stay listed. SDKs register
+/// them again within 3 s.
 const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
@@ -76,7 +77,7 @@ struct Subscription {
     slot: Slot,
     /// The instance filter, shared with the client's other subscriptions that have the same filter.
     filter: Arc<Filter>,
-    /// The version of the service that the client knows, from a response or from an acknowledged push.
+    /// Version of the instance list that the client knows, from a response or from an acknowledged push.
     known: Stamp,
     /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. Stored as an integer, which
     /// is half the size of an `Instant`.
@@ -84,7 +85,7 @@ struct Subscription {
 }
 
 impl Subscribers {
-    /// Registers a connection without instances and subscriptions. No other connection may use its ID before
+    /// Creates the naming client for a new connection. No other connection may use its ID before
     /// [`NamingClient::on_disconnect`] was called.
     pub fn open_client(&self, who: NamingClientInfo) -> NamingClient {
         NamingClient::new(&self.registry.discovery, &self.naming_push, &self.stopping, who)
@@ -219,7 +220,7 @@ impl NamingClient {
         json
     }
 
-    /// Pushes a subscribed service, even if the client should know its current state.
+    /// Pushes a subscribed service, even if the client should already have its current instance list.
     pub fn push(&self, service: &ServiceKey) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = Stamp::default();
@@ -332,7 +333,8 @@ impl NamingClient {
         }
     }
 
-    /// Records that the client was asked to move, so closing its connection does not mean that its instances are gone.
+    /// Records that the client was redirected to another node, so closing its connection does not mean that
+    /// its instances are gone.
     pub fn mark_redirected(&self) {
         self.is_moving.store(true, Relaxed);
     }
@@ -390,7 +392,7 @@ impl NamingClient {
         }
     }
 
-    /// See [`NamingPush::batch_deadline`].
+    /// During a burst of subscriptions, the time until which this client's pushes are batched.
     pub(in crate::service) fn batch_deadline(&self) -> Option<Instant> {
         self.watch.naming_push().batch_deadline()
     }
@@ -414,8 +416,8 @@ impl NamingClient {
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
-    /// The instance list to push now, with its version stamp. `None` if the client already knows that state or is not
-    /// subscribed.
+    /// The instance list to push now, with its version. `None` if the client already knows that state or is
+    /// not subscribed.
     pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();
@@ -426,7 +428,7 @@ impl NamingClient {
             .update_for_subscriber(service, &filter, self.format, known)
     }
 
-    /// Records that the client knows this state of the service.
+    /// Records that the client has this version of the service's instance list.
     pub(in crate::service) fn record_known_state(&self, service: &ServiceKey, state: Stamp) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = subscription.known.max(state);

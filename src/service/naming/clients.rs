@@ -283,7 +283,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn client_ids_identify_clients() {
+    fn client_id_matches_only_its_own_instances() {
         let endpoint = Endpoint::new("10.0.0.1", 80, "c");
         let connection = Publisher::Connection("1_10.0.0.1_80".into());
         for (publisher, id) in [

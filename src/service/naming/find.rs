@@ -102,7 +102,7 @@ impl<'a> MachineFilter<'a> {
 }
 
 impl ServiceRegistry {
-    /// Services that match and that the client may see. Visits all services of the namespaces.
+    /// Services that match the search and that the client may see. Visits all services of the namespaces.
     pub fn search_services(
         &self,
         namespaces: &[NamespaceId],
@@ -128,7 +128,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// Instances of machines in all services that the client may see.
+    /// Instances on the selected hosts, in all services that the client may see.
     ///
     /// # Errors
     /// There are more than `INSTANCES_MAX` instances, and the text is not a complete address.

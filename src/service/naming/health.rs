@@ -33,7 +33,8 @@ pub struct HealthReport {
     pub health_age_ms: Option<u64>,
     /// The last health check.
     pub check: Option<CheckReport>,
-    /// True if the instance's connection through a proxy has closed, and it is kept until its client reconnects.
+    /// True if the instance's connection through a proxy has closed, and it is kept registered until its
+    /// client reconnects.
     pub is_kept: bool,
 }
 
@@ -63,7 +64,7 @@ impl HealthReport {
     }
 }
 
-/// Timeout for the reports of peers.
+/// Timeout for instance health reports from peers.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reports about the health of instances, for operators.
@@ -106,7 +107,7 @@ impl HealthReports {
         let question = PeerQuery::Health {
             instances: asked.collect(),
         };
-        // An unreachable member would only delay the response.
+        // Query only connected members: an unreachable one would delay the response.
         let connected = self.registry.discovery.reachable_members();
         let ask = self
             .peers
@@ -128,7 +129,7 @@ impl HealthReports {
             .with_registry(|registry, _| registry.instance(service, endpoint).is_some())
     }
 
-    /// Handles the query of a peer.
+    /// Handles a peer's query for instance health reports.
     pub(in crate::service) fn handle_query(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
         let instances: Vec<_> = instances.iter().map(InstanceName::key).collect();
         self.local_reports(&instances)
@@ -174,7 +175,7 @@ mod tests {
     use domain::model::NamespaceId;
 
     #[test]
-    fn merge_keeps_newest_and_ignores_age_of_different_health() {
+    fn merge_keeps_newest_and_ignores_age_if_health_differs() {
         let check = |age_ms| CheckReport {
             age_ms,
             ..CheckReport::default()

@@ -21,7 +21,7 @@ use engine::error::{Error, NamingRejection, Result};
 /// Maximum size of a compiled regular expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
 
-/// Number of names that are visited under one lock.
+/// Number of service names that are scanned per acquisition of the registry lock.
 const SCAN_BATCH_SIZE: usize = 1_000;
 
 /// Offset and limit for paging through a list.
@@ -45,7 +45,7 @@ impl ListRange {
     }
 }
 
-/// Search criteria of an operator.
+/// Filter for the service list that operators see.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServiceFilter {
     /// Substring of the service name, or a regular expression.
@@ -92,7 +92,7 @@ pub enum ServiceState {
     Down,
     /// Some instances are unhealthy.
     Failing,
-    /// The service is healthy. Instances that were taken offline are not a problem.
+    /// The service is healthy. Instances that were taken offline do not count as unhealthy.
     Healthy,
 }
 
@@ -169,8 +169,8 @@ impl ServiceRegistry {
         Page::new(page, count, names)
     }
 
-    /// Services that match and that the client may see, and their total number. Visits the whole namespace if there are
-    /// criteria.
+    /// Services that match and that the client may see, and their total number. Scans the whole namespace
+    /// unless the filter is empty.
     pub fn find_services(
         &self,
         namespace: &NamespaceId,
@@ -290,7 +290,7 @@ impl ServiceRegistry {
         })
     }
 
-    /// Same as [`ServiceRegistry::describe`].
+    /// Returns a service with its settings and clusters.
     ///
     /// # Errors
     /// There is no such listed service.
@@ -376,7 +376,7 @@ fn listed_service(registry: &Registry, service: &ServiceKey) -> ListedService {
         .operator_settings(service)
         .map(|overlay| &overlay.clusters);
     let mut counts = registry.service_counts(service);
-    // A cluster with settings counts even if it has no instances.
+    // The service's cluster count includes clusters that have settings but no instances.
     if let Some(clusters) = clusters.filter(|clusters| !clusters.is_empty()) {
         let used = registry.instances(service).map(|(place, _)| &place.cluster);
         counts.clusters = used.chain(clusters.keys()).collect::<BTreeSet<_>>().len();

@@ -20,17 +20,17 @@ use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
 use engine::clock;
 
-/// Maximum number of services in the list; the oldest are dropped.
+/// Maximum number of tracked services that have lost all instances; the oldest are dropped.
 const SERVICES_MAX: usize = 1_000;
 
-/// Time for which a service stays in the list, in milliseconds.
+/// Time for which a service that has lost all instances stays listed, in milliseconds.
 const RETENTION_MS: i64 = 24 * 3_600_000;
 
-/// Clients that reconnect, for example after a proxy restart, re-register their instances within this time. A service
-/// is only shown afterwards.
+/// Clients that reconnect, for example after a proxy restart, re-register their instances within this time.
+/// Only then is a service without instances reported as lost.
 const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 
-/// Maximum number of services that are shown, and whose subscribers are counted.
+/// Maximum number of lost services (no instances left) that are shown, and whose subscribers are counted.
 const SHOWN_MAX: usize = 20;
 
 /// Maximum number of lost-service events in one response.
@@ -39,9 +39,9 @@ const LOSSES_MAX: usize = 500;
 /// A service that has lost its last instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostService {
-    /// The service that was lost.
+    /// The service that has lost its last instance.
     pub service: ServiceKey,
-    /// Time of the loss, as Unix time in milliseconds.
+    /// Time at which the last instance disappeared, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Number of clients that subscribed to the service at the time of the loss, on all nodes; `None` until they are
     /// counted.
@@ -52,7 +52,7 @@ pub struct LostService {
     pub configs: Vec<ConfigKey>,
 }
 
-/// Why a service is no longer listed as lost.
+/// Why a service that had lost all instances is no longer reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossResolution {
     /// The service has an instance again.
@@ -61,7 +61,7 @@ pub enum LossResolution {
     Dismissed,
 }
 
-/// A service that was lost, possibly only temporarily.
+/// A period during which a service had lost all its instances.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceLoss {
     /// The service, and when it was lost.
@@ -70,10 +70,10 @@ pub struct ServiceLoss {
     pub end: Option<(i64, LossResolution)>,
 }
 
-/// The list of lost services, without locking or I/O.
+/// The list of services that have lost all instances, without locking or I/O.
 #[derive(Debug, Default)]
 struct LostServiceList {
-    /// Total number of services ever added.
+    /// Total number of services ever added to the list; used to assign sequence numbers.
     added: u64,
     /// The lost services by sequence number, oldest first.
     services: BTreeMap<u64, LostService>,
@@ -154,7 +154,7 @@ impl LostServiceList {
     }
 }
 
-/// The lost services known to this node.
+/// The services that have lost all instances, as known to this node.
 #[derive(Debug, Default)]
 pub struct LostServices {
     list: Mutex<LostServiceList>,
@@ -163,7 +163,8 @@ pub struct LostServices {
 }
 
 impl LostServices {
-    /// Records events. Called under the lock of the registry, in order. Takes a short lock and never waits.
+    /// Updates the lost-service list from service registry events. Called under the lock of the registry, in
+    /// order. Takes a short lock and never waits.
     pub fn on_events(&self, events: &[RegistryEvent]) {
         for event in events {
             match event {
@@ -219,7 +220,7 @@ impl LostServices {
         lost.map(|lost| lost.service.clone()).collect()
     }
 
-    /// Removes a service from the list of this node.
+    /// Removes a service from the lost-service list of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
         self.lock()
             .resolve_loss(service, clock::wall_ms(), LossResolution::Dismissed);
@@ -231,7 +232,7 @@ impl LostServices {
 }
 
 impl Subscribers {
-    /// Dismisses a lost service on all nodes.
+    /// Dismisses the report that a service has lost all instances, on all nodes.
     pub async fn dismiss_lost_service(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.peers
@@ -305,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn ended_losses_are_kept_for_one_day() {
+    fn ended_outages_are_kept_for_one_day() {
         let mut list = LostServiceList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last_endpoint(), at_ms);
@@ -345,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn subscribers_are_counted_once_for_each_loss() {
+    fn subscribers_are_counted_once_per_outage() {
         let mut list = LostServiceList::default();
         list.add(service("a"), last_endpoint(), 0);
         list.set_details(&service("a"), 12, Vec::new());
@@ -376,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn latest_losses_are_shown_and_all_are_counted() {
+    fn latest_outages_are_listed_and_all_are_counted() {
         let lost = LostServices::default();
         let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
         for number in 0..SHOWN_MAX + 3 {

@@ -25,7 +25,7 @@ impl ServiceRegistry {
         if until_ms.is_some() {
             self.log.require_feature(
                 Feature::TimedMaintenance,
-                "taking instances offline for a limited time needs",
+                "requests to take instances offline for a limited time",
             )?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();

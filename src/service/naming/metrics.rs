@@ -15,12 +15,12 @@ pub struct NamingMetrics {
     service_count: usize,
     instance_count: usize,
     subscribe_count: usize,
-    /// Instances written by this node, and persistent ones that it checks. On a single node these are all
-    /// instances, as observed in Nacos.
+    /// Number of instances that were registered through this node, plus persistent ones that it
+    /// health-checks. On a single node these are all instances, as observed in Nacos.
     responsible_instance_count: usize,
     client_count: usize,
     connection_based_client_count: usize,
-    /// Each instance registered over HTTP counts as a client.
+    /// Number of ephemeral HTTP clients; each instance registered over HTTP counts as one.
     ephemeral_ip_port_client_count: usize,
     persistent_ip_port_client_count: usize,
     responsible_client_count: usize,
@@ -60,7 +60,7 @@ impl Subscribers {
             }
         });
         let persistent: usize = of_services.iter().map(|(_, count)| count).sum();
-        // Persistent instances that this node checks.
+        // Persistent instances that this node health-checks.
         let here = of_services
             .iter()
             .filter(|(service, _)| self.registry.discovery.is_responsible(service));

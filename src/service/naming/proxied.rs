@@ -15,7 +15,7 @@ use domain::overload::ProxyFailureDetector;
 use engine::clock;
 use engine::discovery::Discovery;
 
-/// Interval at which expired instances are removed.
+/// Interval at which instances retained after a proxy failure are checked for expiry.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The naming clients that are connected through a configured proxy.
@@ -58,7 +58,8 @@ impl ProxiedClients {
         self.lock_detector().on_connection_closed(proxy, lost.cloned());
     }
 
-    /// Removes expired instances. Runs until its task is cancelled, or returns immediately if no proxy is configured.
+    /// Removes instances whose retention after a proxy failure has expired. Runs until its task is cancelled,
+    /// or returns immediately if no proxy is configured.
     pub async fn run(&self) {
         while !self.networks.is_empty() {
             let before = clock::now();
@@ -79,7 +80,7 @@ impl ProxiedClients {
         self.lock_detector().failed_proxies().collect()
     }
 
-    /// Removes the kept instances of all connected nodes. Returns their number.
+    /// Removes the instances retained after a proxy failure, on all connected nodes. Returns their number.
     pub async fn drop_retained_instances_cluster_wide(&self) -> usize {
         let here = self.drop_retained_instances_locally();
         let others = self.peers.query_connected::<usize>(&PeerQuery::DropKept {}).await;

@@ -30,7 +30,7 @@ impl Subscribers {
         for response in self.peers.query_connected::<Vec<ServiceStats>>(&question).await {
             for (note, other) in notes.iter_mut().zip(response) {
                 note.subscribers += other.subscribers;
-                // The node that has registered an instance may know more than this one.
+                // The node that has registered an instance may know an earlier failure time than this node.
                 note.failing_since_ms = match (note.failing_since_ms, other.failing_since_ms) {
                     (Some(one), Some(other)) => Some(one.min(other)),
                     (one, other) => one.or(other),
@@ -40,7 +40,7 @@ impl Subscribers {
         notes
     }
 
-    /// Handles [`PeerQuery::ServiceNotes`].
+    /// Returns this node's statistics of these services, for [`PeerQuery::ServiceNotes`].
     pub(in crate::service) fn local_service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let (wall_ms, now) = (clock::wall_ms(), clock::now());
         let note = |service: &ServiceKey| {

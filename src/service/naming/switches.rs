@@ -1,8 +1,8 @@
 //! Runtime switches of naming, with the names that Nacos uses (`SwitchDomain`).
 //!
-//! A switch is set on all nodes through the log, or with `debug=true` on a single node. In the latter case it is lost
-//! after a restart, or when the same switch is set on all nodes. Most switches exist only so that tools find them.
-//! These have an effect:
+//! A switch is set on all nodes through the Raft log, or with `debug=true` on a single node. In the latter
+//! case it is lost after a restart, or when the same switch is set on all nodes. Most switches exist only so
+//! that tools find them. These have an effect:
 //!
 //! | switch | effect |
 //! |---|---|
@@ -29,13 +29,13 @@ use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outc
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short one would
-/// overload the servers.
+/// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short
+/// interval would overload the servers.
 const HEARTBEAT_INTERVAL_MIN_MS: u64 = 1_000;
 /// Maximum number of prefixes in `limitedUrlMap`. Every request is compared with all of them.
 const LIMITED_URLS_MAX: usize = 100;
 
-/// All switches, as shown by the API.
+/// All naming switches, as shown by the API.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Switches {
@@ -259,7 +259,7 @@ impl Switches {
 pub struct SwitchStore {
     current: ArcSwap<Switches>,
     values: Mutex<SwitchOverrides>,
-    /// The running registry, which applies some of the switches.
+    /// The service registry, which applies some of the switches.
     discovery: Arc<Discovery>,
     state: Arc<Reader>,
 }
@@ -305,12 +305,12 @@ impl SwitchStore {
         Ok(Arc::new(board))
     }
 
-    /// The current switches.
+    /// The current naming switches.
     pub fn current(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.current.load()
     }
 
-    /// Applies changes from the log. Called on the applier's thread, in log order.
+    /// Applies switch changes from the Raft log. Called on the Raft apply thread, in log order.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -366,7 +366,7 @@ impl SwitchStore {
 }
 
 impl ServiceRegistry {
-    /// The current switches.
+    /// The current naming switches.
     pub fn switches(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.switch_store.current()
     }
@@ -407,12 +407,13 @@ impl ServiceRegistry {
     }
 }
 
-/// Whether an entry of the switch table is a naming switch; the table also stores other documents.
+/// Whether an entry of the switch table is a naming switch; the table also stores settings documents, such as
+/// webhooks.
 fn is_switch(name: &str) -> bool {
     StoredKind::from_switch_name(name) == StoredKind::Switch
 }
 
-/// The name under which a value is stored.
+/// The name under which a switch value is stored.
 fn storage_name(entry: &str, value: &str) -> Box<str> {
     match value.split_once(':') {
         Some((sdk, _)) if entry == "pushVersion" => format!("{entry}:{sdk}").into(),
@@ -490,7 +491,7 @@ fn parse_limited_urls(value: &str) -> Result<BTreeMap<String, u16>> {
         };
         if urls.len() > LIMITED_URLS_MAX {
             return Err(Error::Invalid(format!(
-                "more than {LIMITED_URLS_MAX} limited urls"
+                "limitedUrlMap can contain at most {LIMITED_URLS_MAX} URL prefixes"
             )));
         }
     }

@@ -110,7 +110,7 @@ impl Subscribers {
         };
         let mut sweeps_at = clock::now() + SWEEP_INTERVAL;
         let mut buffer = [0; ACK_BYTES_MAX];
-        let failures = FailureLog::new("receiving acknowledgements over UDP");
+        let failures = FailureLog::new("receiving push acknowledgements over UDP");
         loop {
             let push = Arc::clone(&sender.subscribers.udp_push);
             let wakes_at = push.next_deadline().map_or(sweeps_at, |at| at.min(sweeps_at));
@@ -256,7 +256,8 @@ fn encode_datagram(service_json: &[u8], reference: u64) -> Option<Bytes> {
     (bytes.len() <= DATAGRAM_BYTES_MAX).then(|| bytes.into())
 }
 
-/// The reference in an acknowledgement, where it may be a string or a number; `None` for any other datagram.
+/// The datagram reference number in a UDP acknowledgement, where it may be a string or a number; `None` for
+/// any other datagram.
 fn parse_ack(datagram: &[u8]) -> Option<u64> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]

@@ -24,7 +24,7 @@ impl ServiceRegistry {
     /// There is no such instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<InstanceView> {
         let found = self.discovery.with_registry(|registry, _| {
-            // The address may be spelled differently.
+            // Look up the stored endpoint: the request may format the same address differently.
             let place = registry.find_endpoint(service, endpoint);
             let place = if place.cluster == endpoint.cluster {
                 &place

@@ -43,7 +43,7 @@ const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 /// A push in flight.
 struct InFlightPush {
     subject: WatcherTask,
-    /// The state of the service that the push contains.
+    /// Version of the instance list that the push contains.
     state: Stamp,
     at: Instant,
     bytes: usize,
@@ -62,7 +62,7 @@ impl UnacknowledgedPushes {
         self.pushes.add(sent, push);
     }
 
-    /// Same as [`RunningPushes::next_completed`].
+    /// Waits until pushes complete, and returns each with whether the client acknowledged it.
     async fn wait_for_completed(&mut self) -> Vec<(InFlightPush, bool)> {
         let ended = self.pushes.next_completed().await;
         self.bytes -= ended.iter().map(|(sent, _)| sent.bytes).sum::<usize>();
@@ -71,7 +71,7 @@ impl UnacknowledgedPushes {
 }
 
 impl Subscribers {
-    /// Serves a client as long as it is connected; never returns.
+    /// Pushes service changes to a client as long as it is connected; never returns.
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Changes that were not sent are lost.
@@ -81,8 +81,8 @@ impl Subscribers {
     }
 }
 
-/// Serves a client. While `may_push` returns false, an operator has disabled pushes; afterwards the client gets the
-/// current lists.
+/// Pushes service changes to a client. While `may_push` returns false, an operator has disabled pushes;
+/// afterwards the client gets the current lists.
 async fn serve(
     client: &NamingClient,
     pusher: &impl NamingPusher,
@@ -126,7 +126,7 @@ async fn serve(
     }
 }
 
-/// Never completes without a deadline.
+/// Sleeps until the deadline, or forever if there is none.
 async fn sleep_until_deadline(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => tokio::time::sleep_until(deadline).await,
@@ -208,7 +208,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
     }
 }
 
-/// Adds changed services to the outbox.
+/// Adds changed services to the client's push queue.
 fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
     // Changes for naming clients always name individual services, never "all".
     let ItemSelection::Some(subjects) = due.selection else {

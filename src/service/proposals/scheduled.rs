@@ -33,7 +33,7 @@ pub struct ScheduleWaker {
 }
 
 impl ScheduleWaker {
-    /// Wakes the scheduler after relevant state changes. Called on the applier's thread; never blocks.
+    /// Wakes the scheduler after relevant state changes. Called on the Raft apply thread; never blocks.
     pub fn on_change(&self, events: &[Event]) {
         let concerns =
             |event: &Event| matches!(event, Event::ProposalsChanged { .. } | Event::Reloaded { .. });
@@ -59,8 +59,8 @@ pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<
     }
 }
 
-/// Closes proposals that have stayed outdated, and removes the contents of those that ended long ago. Runs until its
-/// task is cancelled.
+/// Closes proposals that have been out of date for a long time, and removes the contents of those that ended
+/// long ago. Runs until its task is cancelled.
 pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
     let clearing = FailureLog::new("removing old proposals");
     loop {

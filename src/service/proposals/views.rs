@@ -52,7 +52,7 @@ pub struct ApprovalRulesView {
 }
 
 impl Proposals {
-    /// The proposals that the caller may read, the newest first, or only the one with the number `id`.
+    /// The proposals that the caller may read, the newest first, or only the one with the ID `id`.
     ///
     /// # Errors
     /// Reading from storage fails.
@@ -113,8 +113,8 @@ impl Proposals {
         .await
     }
 
-    /// The rules of a namespace. Administrators also see their effect, or the effect that the `wanted` rules would
-    /// have.
+    /// The approval rules of a namespace. Administrators also see their effect, or the effect that the
+    /// `wanted` rules would have.
     ///
     /// # Errors
     /// The requested rules would be rejected, or reading from storage fails.
@@ -197,8 +197,8 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     Ok(is_changed)
 }
 
-/// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail under a
-/// rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
+/// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail
+/// under an approval rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
 fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
     let (directory, since_ms) = (state.access_directory(), clock::wall_ms() - LOOKBACK_MS);
     let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);

@@ -32,12 +32,12 @@ impl Publication {
     }
 }
 
-/// Changes that are applied atomically. The default has no steps.
+/// A set of config or AI registry changes that are applied atomically. The default is empty.
 #[derive(Clone, Debug, Default)]
 pub struct Release {
     pub(super) steps: Vec<Step>,
     pub(super) entry_kind: ReleaseEntryKind,
-    /// Like [`Publication::is_copy`], for all steps.
+    /// Whether all contents are imported from a registry or backup, so syntax errors do not reject them.
     pub(super) is_copy: bool,
     /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
     pub(super) subject: Option<(NamespaceId, String)>,
@@ -46,14 +46,14 @@ pub struct Release {
 /// The kind of log entry that a release becomes.
 #[derive(Clone, Debug, Default)]
 pub(super) enum ReleaseEntryKind {
-    /// Any number of steps, applied atomically.
+    /// Any number of config publishes and removals, applied atomically.
     #[default]
     Batch,
     /// A single publish or removal, as SDKs send it. Supported at every feature level.
     Single,
     /// Removals of configs that still have these IDs. Supported at every feature level.
     RemoveByIds(Vec<ConfigId>),
-    /// A change of a prompt or a skill, without steps.
+    /// A change of a prompt or a skill, without config changes.
     Resource(Box<AiResourceWrite>),
 }
 
@@ -115,7 +115,7 @@ impl Release {
         }
     }
 
-    /// Adds a publish. `expected` replaces its own precondition (`casMd5`).
+    /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
     pub fn publish(&mut self, publication: Publication, expected: StepPrecondition) {
         let publish = Publish {
             precondition: PublishPrecondition::None,
@@ -125,7 +125,8 @@ impl Release {
         self.steps.push(Step::publish(publish, expected));
     }
 
-    /// Adds a removal. It is not an error if there is nothing to remove, unless `expected` requires it.
+    /// Adds a config removal to the release. It is not an error if there is nothing to remove, unless
+    /// `expected` requires it.
     pub fn remove(&mut self, removal: Removal, expected: StepPrecondition) {
         self.steps.push(Step::remove(removal, expected));
     }
@@ -135,7 +136,7 @@ impl Release {
         self.steps.is_empty() && !matches!(self.entry_kind, ReleaseEntryKind::Resource(_))
     }
 
-    /// Splits the steps into releases that fit one log entry each.
+    /// Splits a large release into parts that fit one log entry each.
     pub(in crate::service) fn into_parts(self) -> Vec<Release> {
         let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
         for step in self.steps {
@@ -162,8 +163,8 @@ impl Release {
         parts
     }
 
-    /// Converts the release into the form that a proposal can store: the precondition of a plain publish becomes that
-    /// of its step.
+    /// Converts the release into the form that a proposal can store: the `casMd5` of a single publish becomes
+    /// a step precondition.
     pub(super) fn prepare_for_proposal(&mut self) {
         for step in &mut self.steps {
             let StepChange::Publish(publish) = &mut step.change else {

@@ -1,9 +1,9 @@
 //! Alerts that the leader raises in addition to changes: services without instances, unreachable nodes, blocked logins,
 //! and failed backups.
 //!
-//! Alerts have no numbered rows. A message reports the difference from the previous one: each alert when it is raised,
-//! and when it is resolved. The alerts that the receiver has accepted are stored with the position of the hook, as far
-//! as they fit. A new leader may therefore repeat an alert, but never omits one.
+//! Alerts have no numbered rows. A message reports the difference from the previous one: each alert when it
+//! is raised, and when it is resolved. The alerts that the receiver has accepted are stored with the position
+//! of the webhook, as far as they fit. A new leader may therefore repeat an alert, but never omits one.
 
 use std::collections::BTreeSet;
 
@@ -13,13 +13,13 @@ use super::filter::{WebhookEventKind, WebhookFilter};
 use domain::kinds::{AuditSubject, StoredKind};
 use domain::model::{NamespaceId, ServiceKey};
 
-/// Maximum size of the alerts that are stored with a position, in bytes.
+/// Maximum size of the alerts that are stored with a webhook's delivery position, in bytes.
 const STORED_BYTES_MAX: usize = 8_192;
 /// Number of tracked alerts above which the alerts of services that have left the lost-service list are
 /// evicted.
 const KNOWN_ALERTS_MAX: usize = 2_000;
-/// Maximum number of notices that are queued for a receiver. Above this limit, the newest ones about services and
-/// logins are dropped.
+/// Maximum number of alert notifications that are queued for a webhook. Above this limit, the newest ones
+/// about services and logins are dropped.
 const QUEUED_NOTICES_MAX: usize = 5_000;
 
 /// A problem that is reported to webhooks.
@@ -29,19 +29,19 @@ pub(in crate::service) struct Alert {
     pub(super) kind: WebhookEventKind,
     /// The affected object: `namespace:group:naming/service`, or the address of a node or of a client.
     pub(super) target: String,
-    /// The details that a node reports.
+    /// Details of the problem, as reported by the affected node.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
 }
 
 impl Alert {
-    /// The identity of the alert, which does not include the reason.
+    /// The key by which alerts are deduplicated; it does not include the reason.
     fn identity(&self) -> (WebhookEventKind, &str) {
         (self.kind, &self.target)
     }
 
-    /// Priority when not all alerts fit; lower ranks are kept first. Service and login alerts rank last,
-    /// because clients can trigger any number of them.
+    /// Priority when alerts must be dropped because of a size limit; lower ranks are kept first. Service and
+    /// login alerts rank last, because clients can trigger any number of them.
     fn rank(&self) -> u8 {
         match self.kind {
             WebhookEventKind::Node => 0,
@@ -65,7 +65,7 @@ impl Alert {
     }
 }
 
-/// An alert in a message.
+/// A raised or resolved alert in a webhook message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AlertNotice {
@@ -75,11 +75,12 @@ pub(super) struct AlertNotice {
     pub(super) is_over: bool,
 }
 
-/// The result of one check by the leader.
+/// The alerts found by one of the leader's periodic cluster checks.
 #[derive(Debug, Default)]
 pub(super) struct AlertCheckResult {
     pub(super) active: BTreeSet<Alert>,
-    /// Nodes that were unreachable in this check. They have not recovered, even if it is too early to report them.
+    /// Nodes that were unreachable in this check. Existing alerts for them stay active, even if they have not
+    /// been unreachable long enough to raise a new one.
     pub(super) unreachable: BTreeSet<Alert>,
 }
 
@@ -88,7 +89,7 @@ pub(super) struct AlertCheckResult {
 pub(super) struct HookAlerts {
     /// The active alerts, as the receiver will know them once it has accepted all queued notices.
     known: BTreeSet<Alert>,
-    /// Notices for the next messages, by rank, and then oldest first.
+    /// Alert notifications waiting to be sent, by priority, and then oldest first.
     pub(super) waiting: Vec<AlertNotice>,
 }
 
@@ -154,7 +155,8 @@ impl HookAlerts {
         left_out as u64
     }
 
-    /// The alerts to store with the position; `None` until the receiver has accepted everything.
+    /// The alerts to store with the webhook's delivery position; `None` until the receiver has accepted
+    /// everything.
     pub(super) fn alerts_to_persist(&self) -> Option<BTreeSet<Alert>> {
         if !self.waiting.is_empty() {
             return None;
@@ -191,8 +193,8 @@ mod tests {
         }
     }
 
-    /// Targets of the notices for a webhook of the namespace `prod`, and whether each is resolved. The
-    /// receiver accepts them.
+    /// Simulates a successful delivery to a webhook for the namespace `prod`. Returns each alert's target,
+    /// and whether it is resolved.
     fn deliver_notices(
         problems: &mut HookAlerts,
         found: &AlertCheckResult,
@@ -223,8 +225,8 @@ mod tests {
         assert_eq!(deliver_notices(&mut problems, &found, false), started);
         assert_eq!(deliver_notices(&mut problems, &found, false), []);
 
-        // A new leader knows of no lost service, and has found the node unreachable only once. Neither counts
-        // as recovered.
+        // A new leader has an empty lost-service list, and has seen the node unreachable only once. It must
+        // resolve neither alert.
         let mut problems = HookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
         let first_look = AlertCheckResult {
             active: BTreeSet::new(),
@@ -243,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn alert_flood_does_not_hide_lost_node() {
+    fn alert_flood_does_not_hide_unreachable_node() {
         let services = |from: usize| {
             (from..from + 1_000)
                 .map(|number| alert(WebhookEventKind::Service, &format!("prod:g:naming/s{number}")))

@@ -9,10 +9,10 @@ use super::{HOOKS_MAX, Webhooks};
 use crate::service::peer_queries::PeerQuery;
 use engine::error::Result;
 
-/// Maximum number of attempts that are kept per webhook.
+/// Maximum number of delivery attempts that are kept per webhook.
 const ATTEMPTS_PER_HOOK_MAX: usize = 50;
 
-/// An attempt to send a message.
+/// An attempt to send a webhook message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -34,7 +34,7 @@ pub struct DeliveryAttempt {
     pub(super) error: String,
 }
 
-/// Recent delivery attempts by webhook number: the webhook's ID and its attempts, oldest first.
+/// Recent delivery attempts by numeric webhook ID: the webhook's random ID and its attempts, oldest first.
 #[derive(Debug, Default)]
 pub(in crate::service) struct DeliveryAttemptLog(
     Mutex<[(String, VecDeque<DeliveryAttempt>); HOOKS_MAX as usize]>,
@@ -54,7 +54,7 @@ impl DeliveryAttemptLog {
         kept.push_back(attempt);
     }
 
-    /// Handles [`PeerQuery::Deliveries`].
+    /// Returns this node's delivery attempts for a webhook, for [`PeerQuery::Deliveries`].
     pub(in crate::service) fn for_hook(&self, hook: &str) -> Vec<DeliveryAttempt> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.iter().filter(|(id, _)| id == hook);
@@ -66,7 +66,7 @@ impl Webhooks {
     /// The latest delivery attempts for a webhook on all nodes, newest first.
     ///
     /// # Errors
-    /// There is no webhook with this number.
+    /// There is no webhook with this ID.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<DeliveryAttempt>> {
         let id = self.require_hook(number)?.id;
         let mut all = self.attempts.for_hook(&id);

@@ -1,7 +1,8 @@
-//! Delivers the messages of one hook.
+//! Delivers the messages of one webhook.
 //!
-//! Each hook has a task on every node, but only the leader's task sends. A partitioned node may believe for a few
-//! seconds that it is still the leader; a change may then be sent twice, which receivers must expect anyway.
+//! Each webhook has a task on every node, but only the leader's task sends. A partitioned node may believe
+//! for a few seconds that it is still the leader; a change may then be sent twice, which receivers must
+//! expect anyway.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,30 +36,31 @@ const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(30),
     Duration::from_mins(10),
 ];
-/// The server stops retrying after failing for this long.
+/// The server stops retrying a webhook after failing for this long.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 /// Minimum interval between writes of the delivery position to the Raft log.
 const STORE_INTERVAL: Duration = Duration::from_secs(10);
-/// Interval at which the position is written even if nothing was sent.
+/// Interval at which a webhook's delivery position is stored even if nothing was sent.
 const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
 /// Maximum retry delay that a receiver can request. The minimum is the first of [`RETRY_DELAYS`].
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
-/// Status with which a receiver requests no more messages.
+/// HTTP status with which a webhook receiver asks to stop all deliveries.
 const STATUS_GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
 const STATUS_PAYLOAD_TOO_LARGE: u16 = 413;
-/// Number of rows that are read at a time.
+/// Number of audit log rows that are read at a time.
 const READ_BATCH_SIZE: usize = 2_000;
-/// A restored cluster numbers its rows from where the backup ended, so receivers may have seen these numbers. Its
-/// messages therefore add the restore time in milliseconds, multiplied by this factor. No cluster makes this many
-/// changes in a millisecond, and the sum stays below 2^53, which any JSON parser can represent.
+/// A cluster that was restored from a backup reuses audit log row IDs that webhook receivers may have seen.
+/// Its messages therefore offset the IDs by the restore time in milliseconds, multiplied by this factor. No
+/// cluster makes this many changes in a millisecond, and the sum stays below 2^53, which any JSON parser can
+/// represent.
 const RESTORE_OFFSET_PER_MS: u64 = 1_000;
 
-/// Delivers the messages of the webhook with this number whenever this node is the leader. Runs until its
-/// task is cancelled.
+/// Delivers the messages of the webhook with this ID whenever this node is the leader. Runs until its task is
+/// cancelled.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
     let mut delivery: Option<Delivery> = None;
-    let failures = FailureLog::new("reading or storing the changes for a webhook");
+    let failures = FailureLog::new("reading the audit log or storing the delivery position for a webhook");
     loop {
         webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
         sleep(POLL_INTERVAL).await;
@@ -77,7 +79,7 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
     }
 }
 
-/// The rows that a filter selects.
+/// The audit log rows that match a webhook's filter.
 fn selected_rows(
     state: &Reader,
     filter: &WebhookFilter,
@@ -102,11 +104,11 @@ struct Delivery {
     hook: Hook,
     sender: Sender,
     progress: DeliveryPosition,
-    /// The position that is stored in the log.
+    /// The delivery position as last stored in the Raft log.
     stored: DeliveryPosition,
     stored_at: Instant,
     batch: PendingBatch,
-    /// Number of the first row that was not read.
+    /// ID of the first audit log row that has not been read yet.
     read: u64,
     /// Maximum number of changes, and of alerts, in a message. Halved when the receiver reports that a message is too
     /// large.
@@ -119,16 +121,16 @@ struct Delivery {
     sent_at: Option<Instant>,
 }
 
-/// The batch for the next message.
+/// The changes and alerts collected for the next webhook message.
 struct PendingBatch {
-    /// Rows of the audit log with their numbers.
+    /// Rows of the audit log with their IDs.
     changes: Vec<(u64, Record)>,
-    /// Offset that is added to audit row numbers in messages.
+    /// Offset that is added to audit log row IDs in messages, to keep them unique after a restore.
     offset: u64,
     alerts: HookAlerts,
     /// The latest alert check result that has been processed for this webhook.
     last_alert_check: Option<Arc<AlertCheckResult>>,
-    /// When the first of the changes was read.
+    /// When the oldest change in this batch was read.
     since: Instant,
 }
 
@@ -194,7 +196,7 @@ impl Delivery {
         {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
-                // Store immediately, so that a new leader rarely repeats a message.
+                // Store the delivery position immediately, so that a new leader rarely repeats a message.
                 return self.store_position(webhooks).await;
             }
         }
@@ -234,7 +236,7 @@ impl Delivery {
         true
     }
 
-    /// Reads the next rows. Returns true if none of them is for this webhook.
+    /// Reads the next audit log rows. Returns true if none of them is for this webhook.
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.batch.changes.len();
         while self.batch.changes.len() < CHANGES_MAX {
@@ -331,7 +333,7 @@ impl Delivery {
         self.progress.error = answered.error;
     }
 
-    /// Writes the position to the log if that is due.
+    /// Writes the delivery position to the Raft log if that is due.
     async fn store_position_if_due(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
         if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {

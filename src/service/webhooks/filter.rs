@@ -1,4 +1,4 @@
-//! Selects the changes that a hook is notified of.
+//! Selects the changes that a webhook is notified of.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use domain::kinds::{Action, AuditSubject, StoredKind, WebhookTopic};
 use domain::proposal::ProposedChange;
 use domain::state::{ReadError, Record};
 
-/// A kind of event.
+/// A kind of event that a webhook can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -32,7 +32,8 @@ pub enum WebhookEventKind {
     Login,
     /// Backups fail, and succeed again.
     Backup,
-    /// A proxy fails, and the instances behind it are kept. Sent to webhooks that subscribe to `Service`.
+    /// A proxy fails, and the instances behind it are kept registered. Sent to webhooks that subscribe to
+    /// `Service`.
     Proxy,
 }
 
@@ -80,8 +81,8 @@ impl WebhookFilter {
         if self.matches_subject(subject) {
             return Ok(Some(record));
         }
-        // The row of a proposal names only its first config. The webhook gets the first one that matches its
-        // filter.
+        // The audit log row of a proposal names only its first config. The webhook gets the first one that
+        // matches its filter.
         let Some((id, rest)) =
             Record::parse_proposal_number(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
         else {
@@ -112,7 +113,7 @@ impl WebhookFilter {
     fn matches_subject(&self, subject: AuditSubject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
-            // The namespace of a permission is itself a pattern.
+            // Match in both directions, because the namespace in a permission can itself contain wildcards.
             matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
         });
         let has_item = subject.item.is_none_or(|(group, name)| {
@@ -127,8 +128,8 @@ impl WebhookFilter {
 mod tests {
     use super::*;
 
-    /// The target that a webhook for the namespace `dev` gets. Every proposal has a config in `prod` and one
-    /// in `dev`.
+    /// The audit target that is delivered to a webhook filtered to the namespace `dev`, if any. Every
+    /// proposal has a config in `prod` and one in `dev`.
     fn delivered_target(action: Action, target: &str) -> Option<String> {
         let filter = WebhookFilter {
             namespace_id: "dev".to_owned(),

@@ -12,7 +12,7 @@ use super::localization::Language;
 use super::message::{Message, TEXT_BYTES_MAX};
 use engine::error::{Error, Result};
 
-/// Prefix of secrets in the plain format.
+/// Prefix of signing secrets for plain JSON webhooks.
 pub(super) const SECRET_PREFIX: &str = "whsec_";
 
 /// Format of the messages of a webhook.
@@ -37,7 +37,7 @@ pub enum Format {
     Slack,
 }
 
-/// A request to a receiver.
+/// The parts of an HTTP request to a webhook receiver.
 pub(super) struct Payload {
     /// Appended to the query string of the URL.
     pub(super) query: String,
@@ -91,7 +91,7 @@ impl Format {
                 let text = neutralize_mentions(&text);
                 let mut body = json!({"msg_type": "text", "content": {"text": text}});
                 if !secret.is_empty() {
-                    // Here the string to sign is used as the key, and the signed message is empty.
+                    // Feishu uses the string to sign as the HMAC key, and the signed message is empty.
                     let signature = hmac(format!("{seconds}\n{secret}").as_bytes(), b"");
                     body["timestamp"] = seconds.to_string().into();
                     body["sign"] = signature.into();
@@ -118,7 +118,7 @@ impl Format {
             Some(code) => {
                 let text = ["errmsg", "msg"].iter().find_map(|name| response[*name].as_str());
                 let text: String = text.unwrap_or_default().chars().take(200).collect();
-                Err(format!("the receiver returned code {code}: {text}"))
+                Err(format!("the webhook receiver returned code {code}: {text}"))
             }
             None => Err("the webhook response contains no result code".to_owned()),
         }
@@ -169,7 +169,7 @@ mod tests {
             (
                 Format::DingTalk,
                 r#"{"errcode":310000,"errmsg":"sign not match"}"#,
-                Some("the receiver returned code 310000: sign not match"),
+                Some("the webhook receiver returned code 310000: sign not match"),
             ),
             (Format::WeCom, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
@@ -180,7 +180,7 @@ mod tests {
             (
                 Format::Feishu,
                 r#"{"code":19021,"msg":"sign match fail"}"#,
-                Some("the receiver returned code 19021: sign match fail"),
+                Some("the webhook receiver returned code 19021: sign match fail"),
             ),
             (
                 Format::WeCom,

@@ -1,4 +1,4 @@
-//! The stored form of a hook and its delivery position.
+//! The stored form of a webhook and its delivery position.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -23,7 +23,7 @@ const SECRET_BYTES_MAX: usize = 2_048;
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Hook {
-    /// Random ID that distinguishes the webhook from an earlier one with the same number.
+    /// Random ID that distinguishes the webhook from an earlier one with the same numeric ID.
     pub id: String,
     /// Name of the webhook.
     pub name: String,
@@ -113,7 +113,7 @@ impl Hook {
         }
     }
 
-    /// Applies the fields that are set.
+    /// Updates the webhook with the fields that are set in the change.
     pub(super) fn apply_change(&mut self, change: HookChange) -> Result<()> {
         let HookChange {
             name,
@@ -154,7 +154,7 @@ impl Hook {
             .any(|pattern| pattern.len() > FIELD_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "filter exceeds the maximum length of {FIELD_BYTES_MAX}"
+                "webhook filter exceeds the maximum length of {FIELD_BYTES_MAX} bytes"
             )));
         }
         let uri: Option<Uri> = self.url.parse().ok();
@@ -176,7 +176,7 @@ impl Hook {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct DeliveryPosition {
-    /// Number of the first audit row that was not sent.
+    /// ID of the first audit row that was not sent.
     pub(super) next: u64,
     /// Number of audit rows that were skipped by an operator or removed by retention. The next message reports it.
     pub(super) missed: u64,

@@ -132,7 +132,7 @@ impl Language {
         self.render(wording, &[service.as_deref().unwrap_or(target), reason])
     }
 
-    /// The placeholder values for the template of a row.
+    /// The placeholder values for the message template of an audit log row.
     fn placeholder_values(self, subject: AuditSubject<'_>, action: Action, target: &str) -> [String; 2] {
         let pair =
             |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
@@ -200,7 +200,7 @@ impl Language {
     }
 }
 
-/// The template for an action. [`Language::placeholder_values`] provides the values.
+/// The message template for an audit log action. [`Language::placeholder_values`] provides the values.
 #[rustfmt::skip]
 fn action_template(action: Action, kind: StoredKind, target: &str) -> LocalizedTemplate {
     use Action as A;

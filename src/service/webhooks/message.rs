@@ -18,7 +18,7 @@ const LINES_MAX: usize = 10;
 /// Maximum length of the human-readable text, in bytes. WeCom accepts 2,048.
 pub(super) const TEXT_BYTES_MAX: usize = 2_000;
 
-/// A message in the plain format. Other formats contain only its text.
+/// A webhook message in the plain JSON format. Chat formats contain only its text.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Message {
@@ -30,7 +30,7 @@ pub(super) struct Message {
     cluster: String,
     /// Time of the message, as Unix time in milliseconds.
     sent_ms: i64,
-    /// Number of changes before these that were not sent to the receiver.
+    /// Number of earlier changes that were skipped and never sent to the receiver.
     missed: u64,
     /// The changes, oldest first.
     changes: Vec<ReportedChange>,
@@ -43,7 +43,8 @@ pub(super) struct Message {
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ReportedChange {
-    /// Number in the audit log, plus the offset of a restored cluster. A receiver that gets a change twice recognizes it by this number.
+    /// ID of the audit log row, plus an offset after a restore from backup. Receivers use it to detect
+    /// duplicates.
     number: u64,
     at_ms: i64,
     user: String,
@@ -72,8 +73,8 @@ pub(super) fn test_message(node: &ThisNode, now_ms: i64) -> Message {
     }
 }
 
-/// A message about changes and alerts. `offset` is added to the numbers of the changes; `missed` is the number of
-/// changes that were skipped before them.
+/// Builds a webhook message about changes and alerts. `offset` is added to the IDs of the changes; `missed`
+/// is the number of changes that were skipped before them.
 pub(super) fn changes_message(
     node: &ThisNode,
     records: &[(u64, Record)],
@@ -103,7 +104,8 @@ pub(super) fn changes_message(
                 address: record.address.clone(),
                 action: record.action.clone(),
                 target: record.target.clone(),
-                // Nodes of version 0.3 append complete syntax errors to reasons.
+                // Strip config content from the reason: nodes of version 0.3 append complete syntax errors to
+                // it.
                 reason: without_content_excerpt(&record.reason).to_owned(),
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
@@ -175,8 +177,8 @@ impl Message {
     }
 
     /// The deduplication key of the message within its webhook. Receivers drop a message whose ID they have
-    /// seen, so the key is the same if and only if the content is. Alerts and tests have no numbers, so
-    /// `round` distinguishes them from identical earlier ones.
+    /// seen, so the key is the same if and only if the content is. Alerts and test messages have no audit log
+    /// row IDs, so `round` distinguishes them from identical earlier ones.
     pub(super) fn dedup_key(&self, round: u64) -> String {
         let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
         let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);
@@ -237,7 +239,7 @@ mod tests {
             std::collections::BTreeSet::from(marks(1, 7)).len(),
             contents.len()
         );
-        // Another leader resends changes with the same ID. A node that is lost again is a new alert.
+        // A new leader resends changes under the same message ID, but a repeated node alert gets a new ID.
         assert_eq!(marks(1, 7)[..2], marks(1, 8)[..2]);
         assert_ne!(marks(1, 7)[3], marks(1, 8)[3]);
     }

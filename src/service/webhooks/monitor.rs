@@ -19,7 +19,8 @@ use domain::state::Feature;
 use engine::clock;
 use engine::discovery::Discovery;
 
-/// Interval of the leader's checks. A node must be unreachable twice in a row, so that a restart is not reported.
+/// Interval of the leader's checks for alerts. A node must be unreachable twice in a row, so that a restart
+/// is not reported.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Time for which a locked-out address counts as an active alert, in milliseconds.
 const LOCKOUT_ALERT_MS: i64 = 300_000;

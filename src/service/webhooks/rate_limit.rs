@@ -1,7 +1,7 @@
 //! Rate-limits the messages to each receiver.
 //!
-//! Chat services count messages per bot, and block a bot that gets too many. All hooks of one bot therefore share its
-//! limit.
+//! Chat services count messages per bot, and block a bot that gets too many. All webhooks of one bot
+//! therefore share its limit.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ struct ReceiverWindow {
 }
 
 impl std::fmt::Debug for WebhookRateLimiter {
-    /// Omits the keys, which contain tokens.
+    /// Omits the receiver keys from debug output, because they contain bot tokens.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Pace")
     }
@@ -55,7 +55,7 @@ impl WebhookRateLimiter {
         times.push_back(now);
     }
 
-    /// Pauses all webhooks of a bot. Other receivers have no shared limit.
+    /// Pauses all webhooks of a chat bot. Other receivers have no shared limit.
     pub(super) fn pause(&self, hook: &Hook, now: Instant, pause: Duration) {
         if hook.form != Format::Plain {
             self.lock_recent_windows(now)

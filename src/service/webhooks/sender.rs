@@ -1,4 +1,4 @@
-//! Sends a message to a receiver.
+//! Sends a webhook message to its receiver over HTTP.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -29,7 +29,7 @@ pub(super) fn new_secret(key: [u8; 32]) -> String {
     format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(key))
 }
 
-/// The response of a receiver.
+/// The response of a webhook receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -90,7 +90,7 @@ impl Sender {
         let sent = tokio::time::timeout(REQUEST_TIMEOUT, self.send_request(message)).await;
         let late = || {
             Err(format!(
-                "no complete response within {} s",
+                "the webhook receiver sent no complete response within {} s",
                 REQUEST_TIMEOUT.as_secs()
             ))
         };
@@ -212,7 +212,8 @@ fn redact_url_path(error: &HttpError) -> String {
 mod tests {
     use super::*;
 
-    /// `client::http` applies this guard to each address of a host name, as its tests show. Nothing is contacted here.
+    /// `client::http` applies the address allowlist to each address of a host name, as its tests show.
+    /// Nothing is contacted here.
     #[test]
     fn address_guard_applies_to_deliveries() {
         let egress = EgressSettings {
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn listed_receivers_bypass_proxy() {
+    fn no_proxy_receivers_bypass_proxy() {
         let settings = [
             ("RNACOS_HTTP_PROXY", "http://proxy:3128"),
             ("RNACOS_NO_PROXY", "corp.example"),

@@ -1,10 +1,10 @@
-//! The access data against which a request was checked, and whether its writes are still allowed after that data
-//! changes.
+//! The access control data against which a request was checked, and whether its writes are still allowed
+//! after that data changes.
 //!
-//! A node checks permissions against its own state, which may be stale. Each write therefore carries the revision of
-//! the access data that was checked, and the state machine rejects the write if that revision is outdated. By then the
-//! proposer has caught up. It compares the two revisions for this caller, and proposes again unless the caller has lost
-//! access.
+//! A node checks permissions against its own state, which may be stale. Each write therefore carries the
+//! revision of the access control data that was checked, and the state machine rejects the write if that
+//! revision is outdated. By then the proposer has caught up. It compares the two revisions for this caller,
+//! and proposes again unless the caller has lost access.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub enum LoginRequirement {
 }
 
 impl LoginRequirement {
-    /// Whether a login is required with this access data.
+    /// Whether a login is required with this access control data.
     pub fn is_required(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
@@ -41,7 +41,7 @@ impl LoginRequirement {
 /// The access control data against which a write request was authorized.
 #[derive(Clone, Debug)]
 pub struct Authorization {
-    /// The access data that the request was checked against.
+    /// The access control data that the request was checked against.
     pub(in crate::service) directory: Arc<Directory>,
     pub(in crate::service) requirement: LoginRequirement,
     /// Whether the request had a password instead of a token.
@@ -49,7 +49,7 @@ pub struct Authorization {
 }
 
 impl Authorization {
-    /// Checks that `identity` may still write `command` under the access data `now`.
+    /// Checks that `identity` may still write `command` under the access control data `now`.
     ///
     /// # Errors
     /// `Denied` if the login or the permission was revoked. `Unavailable` if the caller has lost a permission, and only
@@ -122,7 +122,7 @@ impl Authorization {
     }
 }
 
-/// The permissions of a caller under one revision of the access data.
+/// The permissions of a caller under one revision of the access control data.
 struct Permissions<'a> {
     identity: &'a Identity,
     directory: &'a Directory,
@@ -145,7 +145,8 @@ impl Permissions<'_> {
         })
     }
 
-    /// Whether the resources of a command may be written. `None` if the command alone does not determine them.
+    /// Whether the caller may write all resources that a Raft command changes. `None` if they cannot be
+    /// derived from the command.
     fn permits_command(&self, command: &Command) -> Option<bool> {
         let may_write = |resource| {
             self.directory
@@ -244,7 +245,8 @@ mod tests {
         )))
     }
 
-    /// Rechecks a write by bob, who may write in `dev` and `prod`, after applying the given access edits.
+    /// Rechecks a write by the test user bob, who may write in `dev` and `prod`, after applying the given
+    /// access edits.
     fn recheck_write(edits: Vec<DirectoryEdit>, command: &Command, by_password: bool) -> Result<()> {
         let setup = [
             create_user_edit("bob"),
@@ -305,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn other_commands_must_be_retried_after_any_lost_permission() {
+    fn namespace_deletion_must_be_retried_after_permission_loss() {
         let command = Command::NamespaceDelete(NamespaceId::new("dev"));
         assert_eq!(
             recheck_write(vec![create_user_edit("ann")], &command, false),

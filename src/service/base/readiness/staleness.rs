@@ -8,11 +8,12 @@ use std::time::Duration;
 use raft::{Index, NodeId};
 use tokio::time::Instant;
 
-/// Time for which a condition must be observed. The first observation comes up to a second after the condition begins.
+/// Time for which lag or isolation must persist before it is reported. The first observation comes up to a
+/// second after the condition begins.
 const CONDITION_DURATION_MIN: Duration = Duration::from_secs(4);
 
-/// Minimum number of observations of a condition. After a pause of the entire process, two observations can be far
-/// apart.
+/// Minimum number of observations before lag or isolation is reported. After a pause of the entire process,
+/// two observations can be far apart.
 const OBSERVATIONS_MIN: u32 = 3;
 
 /// Why the state of a node may be stale.
@@ -40,13 +41,14 @@ pub(crate) struct Observation {
     pub(crate) best_peer: Option<(NodeId, Index)>,
 }
 
-/// Turns observations into a [`Staleness`].
+/// Derives this node's [`Staleness`] from periodic status responses of its peers.
 #[derive(Debug, Default)]
 pub(crate) struct StalenessDetector {
     staleness: Staleness,
     /// Applied index of the previous observation.
     applied: Index,
-    /// Index that a peer had when this node was last stuck. The node is current again when it has applied it.
+    /// A peer's applied index when this node last stalled. This node is up to date again once it reaches that
+    /// index.
     target: Index,
     stuck: ConditionStreak,
     leaderless: ConditionStreak,
@@ -55,7 +57,7 @@ pub(crate) struct StalenessDetector {
 }
 
 impl StalenessDetector {
-    /// Processes the observation of a round.
+    /// Updates the staleness from one round of peer status responses.
     pub(crate) fn observe(&mut self, now: Instant, seen: Observation) -> Staleness {
         let ahead = seen
             .best_peer
@@ -156,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_node_is_current() {
+    fn slow_node_is_not_reported_as_lagging() {
         let mut node = Node::new();
         for step in 1..50 {
             assert_eq!(
@@ -198,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn lagging_node_serves_again_when_no_better_node_is_left() {
+    fn lagging_node_serves_again_without_up_to_date_peer() {
         let mut node = Node::new();
         node.observe_for_seconds(5, 10, true, Some(20));
         assert_eq!(node.observe_for_seconds(2, 10, false, None), Staleness::Lagging);

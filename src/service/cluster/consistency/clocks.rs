@@ -11,7 +11,8 @@ use raft::NodeId;
 /// Minimum skew that is reported, in milliseconds.
 const SKEW_THRESHOLD_MS: i64 = 1_000;
 
-/// Number of rounds that must detect the skew. A node that was briefly paused responds with an old time.
+/// Number of measurements that must show clock skew before it is reported. A node that was briefly paused
+/// responds with an old time.
 const CONFIRMATION_ROUNDS: u32 = 5;
 
 /// Clock offset of a peer relative to this node.
@@ -46,7 +47,7 @@ impl ClockOffset {
 pub(super) struct ClockSkewTracker(BTreeMap<NodeId, (u32, ClockOffset)>);
 
 impl ClockSkewTracker {
-    /// Records the offsets of one round. Members that did not respond are removed.
+    /// Records the clock offsets from one round of peer queries. Members that did not respond are removed.
     pub(super) fn record_round(&mut self, offsets: impl IntoIterator<Item = (NodeId, ClockOffset)>) {
         let wrong = offsets.into_iter().filter(|(_, offset)| offset.is_skewed());
         let wrong = wrong.map(|(node, offset)| {

@@ -13,7 +13,7 @@ use raft::{Boot, Configuration, Conflict, Incarnation, Index, NodeId};
 use domain::state::DigestPoint;
 use engine::cluster::Divergence;
 
-/// Digests reported by a member.
+/// State digests reported by a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberDigests {
     /// Identifies the member's current process run. Entries that it reported before a restart may have been lost.
@@ -24,7 +24,7 @@ pub(super) struct MemberDigests {
     pub(super) points: BTreeMap<Index, DigestPoint>,
 }
 
-/// Results for each pair of members.
+/// State comparison results for each pair of members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), MemberPair>);
 
@@ -45,15 +45,16 @@ struct StateMismatch {
     /// The members count as equal again if they agree at this log entry or a later one. 0 once either of them was
     /// restarted.
     newest: Index,
-    /// Number of rounds that have found the difference.
+    /// Number of comparison rounds that have found the state mismatch.
     rounds: u32,
 }
 
-/// Number of rounds that must find a difference before it is reported.
+/// Number of comparison rounds that must find a state mismatch before it is reported.
 const CONFIRMATION_ROUNDS: u32 = 2;
 
 impl Comparison {
-    /// Evaluates the responses of one round. Returns true if any two members could be compared.
+    /// Evaluates the state digests from one round of peer queries. Returns true if any two members could be
+    /// compared.
     pub(super) fn evaluate_round(
         &mut self,
         members: &Configuration,
@@ -162,14 +163,14 @@ impl Comparison {
 }
 
 impl MemberPair {
-    /// The difference, once enough rounds have found it.
+    /// The state mismatch, once enough comparison rounds have confirmed it.
     fn confirmed_difference(&self) -> Option<&StateMismatch> {
         self.difference
             .as_ref()
             .filter(|found| found.rounds >= CONFIRMATION_ROUNDS)
     }
 
-    /// Compares two members. False if they have no log entry in common.
+    /// Compares the state digests of two members. False if they have no log entry in common.
     fn compare(&mut self, one: &MemberDigests, other: &MemberDigests) -> bool {
         let boots = [one.boot, other.boot];
         if self.boots != boots {

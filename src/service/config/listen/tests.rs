@@ -29,7 +29,7 @@ pub(in crate::service) struct ScriptedNode {
     pub(in crate::service) read_index: crate::service::base::read_index::ReadIndexBatcher,
     /// True while there is a responsive leader.
     pub(in crate::service) leader: watch::Sender<bool>,
-    /// Changes that the node applies before a round ends, because it lags behind.
+    /// Changes that the lagging node applies during the next ReadIndex round.
     pub(in crate::service) lag: Mutex<Vec<(&'static str, &'static str)>>,
     /// A change that is applied immediately after the next read of the state.
     pub(in crate::service) after_next_read: Mutex<Option<(&'static str, &'static str)>>,
@@ -67,12 +67,12 @@ impl ScriptedNode {
         }]);
     }
 
-    /// The current content on this node.
+    /// MD5 of a config's current content on this node.
     pub(in crate::service) fn current_md5(&self, name: &str) -> Option<Md5> {
         self.state.lock().unwrap().get(&key(name)).copied()
     }
 
-    /// Polls for thirty seconds while a pusher is running, as in the server.
+    /// Long-polls for thirty seconds while the push task is running, as in the server.
     async fn poll(self: &Arc<Self>, listened: &[(&str, &str)]) -> Result<Vec<String>> {
         self.poll_until_shutdown(listened, &Shutdown::new()).await
     }
@@ -267,7 +267,7 @@ async fn changes_are_not_reported_without_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreadable_config_hides_no_other() {
+async fn unreadable_config_does_not_hide_other_changes() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
     let (stop, started) = (Shutdown::new(), clock::now());
     let client = [("secret", "0"), ("a", "1")];
@@ -324,7 +324,7 @@ async fn dropped_poll_removes_its_watches() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replaced_state_triggers_full_comparison() {
+async fn snapshot_install_triggers_full_comparison() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let client = [("a", "1"), ("b", "1")];
     let (changed, ()) = tokio::join!(node.poll(&client), async {

@@ -20,10 +20,11 @@ use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
 use engine::push::{ConfigPush, NewClient, Outbox};
 
-/// Prefix of the SDK's version.
+/// Prefix of the client version string that identifies the Rust SDK.
 const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";
 
-/// Time after which the client has certainly reported its configs. It compares them every 60 s.
+/// Time after which a Rust SDK client has certainly sent a listen request for all its configs. It does so
+/// every 60 s.
 const REPORT_DEADLINE: Duration = Duration::from_secs(70);
 
 /// Maximum number of speculative notifications, for configs that a client has not reported. The client finds additional
@@ -50,7 +51,8 @@ pub struct ListenerInfo<'a> {
 }
 
 impl ListenerInfo<'_> {
-    /// True if the client may listen to configs without reporting them for a while after it has connected.
+    /// True if the client may listen to configs without sending a listen request for them for a while after
+    /// it has connected.
     pub fn reports_configs_late(&self) -> bool {
         self.ignores_listen_response() && self.module.is_none_or(|module| module == "config")
     }
@@ -61,13 +63,13 @@ impl ListenerInfo<'_> {
     }
 }
 
-/// A connection whose client may listen to configs that it has not reported.
+/// State for a reconnected Rust SDK client that has not yet sent listen requests for its configs.
 #[derive(Debug)]
 pub(super) struct UnreportedListens {
     namespace: NamespaceId,
     /// The namespace ID as the client sent it. The client uses it as a key of its own cache.
     spelling: Box<str>,
-    /// Time by which the client will have reported its configs.
+    /// Time by which the client will have sent listen requests for all its configs.
     until: Instant,
     /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::take_speculative_changes`].
     subscription: Mutex<Option<NewClient>>,
@@ -85,8 +87,8 @@ impl UnreportedListens {
         })
     }
 
-    /// The client's spelling of the namespace of a config that it may listen to. `None` if it cannot listen to this
-    /// config, or has reported all its configs by now.
+    /// The namespace ID, as the client sent it, for a speculative notification about this config. `None` if
+    /// it cannot listen to this config, or has reported all its configs by now.
     pub(super) fn namespace_spelling(&self, key: &ConfigKey) -> Option<&str> {
         let may_listen = self.is_in_client_namespace(key) && clock::now() < self.until;
         may_listen.then_some(&*self.spelling)
@@ -107,7 +109,7 @@ impl UnreportedListens {
     }
 }
 
-/// Changed configs that a client may listen to.
+/// Config changes that are pushed speculatively, because the client's listen requests are not known yet.
 #[derive(Debug)]
 pub(super) struct SpeculativeChanges {
     subscription: NewClient,

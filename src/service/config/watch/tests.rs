@@ -63,7 +63,7 @@ fn ok_names(names: &[&str]) -> Result<Vec<String>> {
 /// A client that records what it receives and acknowledges as the test directs.
 #[derive(Default)]
 struct Client {
-    /// Time in seconds since the start, Data ID, and spelling of the namespace.
+    /// Received notifications: seconds since the start, Data ID, and namespace ID as sent.
     notified: Mutex<Vec<(u64, String, String)>>,
     /// Acknowledgements that were not sent yet.
     held: Mutex<Vec<(ConfigKey, oneshot::Sender<bool>)>>,
@@ -129,7 +129,7 @@ thread_local! {
     static START: std::cell::Cell<Option<Instant>> = const { std::cell::Cell::new(None) };
 }
 
-/// Runs `script` together with the pusher and the sending task of the client.
+/// Runs `script` together with the config push task and the client's notification task.
 async fn run_with_pusher<R>(
     node: &Arc<ScriptedNode>,
     watch: &ConfigWatch,
@@ -377,7 +377,7 @@ async fn burst_is_coalesced_and_last_change_notifies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unacknowledged_key_blocks_no_other() {
+async fn unacknowledged_notification_does_not_block_other_configs() {
     let node = ScriptedNode::new(&[("deaf", "0"), ("b", "0")]);
     let watch = open_test_watch(&node, "ip");
     let client = Client {
@@ -445,7 +445,7 @@ async fn unresponsive_client_is_dropped_after_fifty_retries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn notifications_use_client_namespace_spelling() {
+async fn notifications_echo_client_namespace_id() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let spellings = [None, Some(""), Some("public"), Some("PUBLIC"), Some("null")];
     for spelling in spellings {
@@ -506,7 +506,7 @@ async fn watches_end_on_unlisten_and_disconnect() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replaced_state_notifies_possibly_stale_configs() {
+async fn snapshot_install_notifies_possibly_stale_configs() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {

@@ -88,7 +88,7 @@ impl ConfigWatchState {
             return false;
         };
         let withheld = WithheldConfig {
-            // After a notification, the version is unknown.
+            // After a notification, the client's config version is unknown.
             seen: if watched.was_notified {
                 ClientConfigVersion::Other
             } else {

@@ -47,7 +47,7 @@ impl NamingClient {
             let Some(filter) = self.lock_denied_subscriptions().remove(&service) else {
                 continue;
             };
-            // The current list is pushed to the client.
+            // Permission was granted: subscribe, which pushes the current instance list to the client.
             if self.subscribe_deferred(&service, &filter).is_ok() {
                 reviewed.resumed += 1;
             } else {

@@ -91,7 +91,7 @@ impl TestNode {
         ))
     }
 
-    /// Connects a client and starts to serve it.
+    /// Connects a client and starts its push loop.
     fn connect_served_client(&self, id: &str) -> (Arc<NamingClient>, FakePusher) {
         let (client, pusher) = (self.client(id), FakePusher::default());
         let (own, carried) = (Arc::clone(&client), pusher.clone());
@@ -143,7 +143,7 @@ impl FakePusher {
         look(&mut self.0.lock().expect("no panics"))
     }
 
-    /// Pushes since the last call.
+    /// Returns the pushes that were sent since the last call.
     fn take(&self) -> Vec<Vec<u16>> {
         let pushed = self.with_log(|carried| std::mem::take(&mut carried.pushed));
         let stamps: Vec<u64> = pushed.iter().map(|(_, _, stamp)| *stamp).collect();
@@ -222,7 +222,7 @@ async fn subscriber_is_notified_only_of_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn subscription_is_withheld_until_permitted() {
+async fn denied_subscription_resumes_once_permitted() {
     let world = TestNode::new().await;
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
@@ -543,7 +543,7 @@ async fn pushes_are_batched_only_during_a_subscription_storm() {
     subscriber.subscribe(&service(), Filter::default()).unwrap();
     tokio::time::sleep(SECOND).await;
 
-    // The storm outlasts the batch, which must not be extended.
+    // The subscription burst lasts longer than the batching window, which must not be extended.
     let step = STORM_DELAY_MAX / 4 + MILLISECOND;
     for port in 1..=4 {
         for number in 0..2_000 {

@@ -39,7 +39,7 @@ fn digests(points: impl IntoIterator<Item = (u64, u64)>) -> MemberDigests {
     }
 }
 
-/// A round in which each member reports its state after one entry.
+/// Runs a comparison round in which each member reports its state digest at one log index.
 fn run_round(comparison: &mut Comparison, count: u64, output: &[(u64, u64, u64)]) -> Vec<Divergence> {
     let digests = output
         .iter()
@@ -136,8 +136,8 @@ fn divergence_ends_only_with_later_agreement() {
         [],
         "refilled"
     );
-    // The member was restarted and continues from an earlier entry. It then suffices that both are equal after any
-    // entry.
+    // The member was restarted and continues from an earlier entry. Matching digests at any log index then
+    // end the divergence.
     let mut comparison = differ();
     let again = MemberDigests {
         boot: Boot(2),
@@ -220,7 +220,7 @@ fn only_logs_are_compared_across_digest_versions() {
 }
 
 #[test]
-fn raft_conflict_is_reported_unless_digests_show_more() {
+fn raft_log_conflict_is_reported_without_replacing_digest_mismatch() {
     let conflict = Conflict {
         index: Index(9),
         own_term: Term(1),

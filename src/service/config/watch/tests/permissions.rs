@@ -13,7 +13,7 @@ fn review_counts(reviewed: PermissionReview) -> (usize, usize, usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn withheld_config_notifies_once_permitted() {
+async fn denied_config_notifies_once_permission_is_granted() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1"), ("same", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {

@@ -12,7 +12,7 @@ async fn sleep_seconds(seconds: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn client_that_does_not_refresh_gets_three_reminders() {
+async fn notification_is_resent_three_times_without_refresh() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
@@ -24,7 +24,7 @@ async fn client_that_does_not_refresh_gets_three_reminders() {
         sleep_seconds(600).await;
         assert_eq!(notification_times_s(&client), [0, 6, 18, 42]);
         assert_eq!(client.counts.retried.load(Relaxed), 3);
-        // Another change causes the same number of reminders.
+        // The notification for the next change is resent the same number of times.
         node.publish("a", "3");
         sleep_seconds(8).await;
         assert_eq!(notification_times_s(&client), [600, 606]);
@@ -36,7 +36,7 @@ async fn client_that_does_not_refresh_gets_three_reminders() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn client_that_refreshes_gets_no_reminder() {
+async fn notification_is_not_resent_after_refresh() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     let has = [("a", "1"), ("b", "1"), ("c", "1")];
@@ -70,7 +70,7 @@ async fn client_that_refreshes_gets_no_reminder() {
 /// The Go SDK (2.3.5) first compares the config that it was notified of. After reading that config, the SDK
 /// considers all other configs up to date.
 #[tokio::test(start_paused = true)]
-async fn reminders_recover_dropped_concurrent_notifications() {
+async fn resending_recovers_dropped_concurrent_notifications() {
     let all: Vec<String> = (0..30).map(|number| format!("config {number:02}")).collect();
     let pairs: Vec<(&str, &str)> = all.iter().map(|name| (&**name, "1")).collect();
     let node = ScriptedNode::new(&pairs);

@@ -42,7 +42,7 @@ async fn change_between_read_and_listen_notifies() {
             send_listen_request(&node, &watch, &[("b", "2")]).await,
             ok_names(&[])
         );
-        // When the client compares its configs, it does read the response.
+        // The Rust SDK does read the listen response during its periodic comparison of all configs.
         let has = [("a", "1"), ("b", "1")];
         assert_eq!(
             send_listen_request(&node, &watch, &has).await,
