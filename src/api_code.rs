@@ -32,7 +32,7 @@ pub struct CodedError {
     pub status: u16,
     /// Nacos code (nacos-protocol.md, "Errors").
     pub code: i32,
-    /// Short message for the code.
+    /// Short message for the Nacos result code.
     pub message: &'static str,
     /// Detailed message.
     pub data: String,
@@ -79,7 +79,8 @@ pub fn to_v1_error(error: &Error) -> TextError {
                 text: with_caused_prefix(&escape_html(&error_message(error))),
             };
         }
-        // The only message that is not wrapped, because the Java server performs this check before any other.
+        // The only message that is not prefixed with `caused:`, because the Java server performs this check
+        // before any other.
         Error::Illegal(text) => {
             return TextError {
                 status: 400,
@@ -101,7 +102,7 @@ pub fn to_v1_error(error: &Error) -> TextError {
     }
 }
 
-/// The error in the form of the naming API v1, whose messages are not wrapped.
+/// The error in the form of the naming API v1, whose messages are not prefixed with `caused:`.
 pub fn to_v1_naming_error(error: &Error) -> TextError {
     let text = match error {
         Error::Missing { name, kind: "" } => format!("Param '{name}' is required."),
@@ -130,7 +131,7 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         Error::Illegal(_) | Error::Invalid(_) => (20_002, "parameter validate error"),
         Error::NotFound(_) => (20_004, "resource not found"),
         Error::NoNamespace { .. } => (22_001, "namespace not exist"),
-        // As recorded from Nacos: an existing ID is reported as illegal, not with code 22002.
+        // As recorded from Nacos: an existing namespace ID is reported as illegal, not with code 22002.
         Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_) => (22_000, "illegal namespace"),
         Error::CasMismatch | Error::Conflict(_) => (20_005, "resource conflict"),
         Error::Gray { code, .. } => (*code, "gray version error"),
@@ -164,7 +165,7 @@ pub fn to_v2_error(error: &Error) -> CodedError {
 pub fn to_v3_error(error: &Error) -> CodedError {
     let in_v2 = to_v2_error(error);
     match error {
-        // API v3 reports more missing parameters as form fields than v2 does.
+        // API v3 uses the message for missing form fields for more parameters than v2 does.
         Error::Missing {
             name: name @ ("serviceName" | "entry" | "value"),
             ..
@@ -210,7 +211,7 @@ fn naming_code(rejection: NamingRejection) -> (i32, &'static str) {
         NamingRejection::ServiceExists => (21_007, "service already exist"),
         NamingRejection::NoService => (21_008, "service not exist"),
         NamingRejection::ServiceNotEmpty => (21_009, "service delete failure"),
-        // As recorded from Nacos, although 21011 is defined for this case.
+        // Nacos returns this code, although it defines 21011 for this case.
         NamingRejection::HealthCheckEnabled | NamingRejection::WrongKind | NamingRejection::Other => {
             (30_000, "server error")
         }
@@ -415,7 +416,7 @@ mod tests {
 
     /// Clients retry a write after status 503, so only errors that definitely had no effect may use it.
     #[test]
-    fn retry_safe_statuses_are_for_definite_errors_only() {
+    fn retryable_status_is_used_only_if_write_had_no_effect() {
         let text = || "x".to_owned();
         assert_eq!(to_v1_error(&Error::Indeterminate(text())).status, 504);
         assert_eq!(to_v2_error(&Error::Indeterminate(text())).status, 504);

@@ -66,7 +66,7 @@ impl DnsPort {
         })
     }
 
-    /// Counters of the port.
+    /// Metrics counters of the DNS server.
     pub(crate) fn counters(&self) -> Arc<metrics::DnsMetrics> {
         Arc::clone(&self.counters)
     }

@@ -1,9 +1,9 @@
 //! The gRPC port, used by SDKs and by other nodes.
 //!
 //! ```text
-//!  TCP -> listener -> connection_task (one a connection, HTTP/2)
+//!  TCP -> listener -> connection_task (one per connection, HTTP/2)
 //!                        |- /rnacos.cluster.Peer/*            -> cluster::PeerServer
-//!                        `- session (one a connection)
+//!                        `- session (one per connection)
 //!                             |- /Request/request             -> dispatch -> handlers -> service
 //!                             `- /BiRequestStream/...         -> stream -> connection::Connections
 //!                                                                            ^ push, liveness
@@ -17,7 +17,7 @@
 //! - [`push`], `message_queue`: pushes and their acknowledgements. A push to a client that does not read fails as
 //!   *busy* instead of blocking.
 //! - `frame`: encoded messages, which share the buffer of a large instance list or config between clients.
-//! - [`dispatch`]: the table of request types. `handlers` contains its rows.
+//! - [`dispatch`]: the table of request types. `handlers` contains its entries.
 //! - `admission`: delays requests under pressure or when limits apply.
 //! - `redirect`: asks clients to switch to another node. `config_metrics` queries their cached configs.
 //! - `liveness`: finds clients that are unresponsive or have stopped reading. `service::readiness` decides when

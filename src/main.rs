@@ -115,11 +115,12 @@ async fn run(settings: Settings) -> ExitCode {
     }
 }
 
-/// Runs the server of `rnacos dev`. It is never repaired, because its data is discarded.
+/// Runs the server of `rnacos dev`. Corrupt tables are never repaired, because the data is discarded on exit.
 async fn run_dev(dev: &DevServer) -> Result<(), String> {
     let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
-    // Not cancelled: a startup thread could recreate the directory after it was deleted.
+    // Startup is not cancelled on a signal: a startup thread could recreate the data directory after it was
+    // deleted.
     let (server, settings) = dev.start(Server::start).await?;
     let ready = async {
         let prepared = server.prepared().await;

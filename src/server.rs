@@ -36,7 +36,7 @@ use engine::shutdown::Shutdown;
 /// Timeout for electing a new leader when a stopping leader transfers leadership.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Timeout for [`Server::prepared`].
+/// How long [`Server::prepared`] waits for the initial setup of a new cluster.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running server.
@@ -207,7 +207,8 @@ impl Server {
                 Some(removal) => removal.to_string(),
                 None => String::new(),
             },
-            // The core's loop has ended without reporting a failure. Nothing else would end the process in this case.
+            // The Raft event loop has ended without reporting a failure. Nothing else would end the process
+            // in this case.
             status = status.wait_for(|status| status.failure.is_some()) => match status {
                 Ok(status) => status.failure.clone().unwrap_or_default(),
                 Err(_) => "the Raft core has stopped".to_owned(),
@@ -225,9 +226,10 @@ impl Server {
         }
     }
 
-    /// Stops the server and records in the data directory that this node may have lost acknowledged data. After the
-    /// next start it does not count towards any majority until a leader has updated it. A restart is needed because
-    /// another process has used this boot number, so the state would treat new operations as duplicates.
+    /// Stops the server and records in the data directory that this node may have lost acknowledged data.
+    /// After the next start it does not count towards any majority until a leader has updated it. A restart
+    /// is needed because another process has used this boot number, so the state machine would treat new
+    /// operations as duplicates.
     ///
     /// # Errors
     /// The directory cannot be written. Other nodes still reject this node as long as they remember its later boot.
@@ -320,7 +322,8 @@ impl Server {
         let closing = tokio::task::spawn_blocking(move || discovery.close());
         if !matches!(tokio::time::timeout(shutdown_timeout, closing).await, Ok(Ok(()))) {
             tracing::warn!(
-                "the most recent instances may not have been saved to disk; clients will register them again"
+                "the most recently registered instances may not have been saved to disk; clients will \
+                 register them again"
             );
         }
         network.begin();

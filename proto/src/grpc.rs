@@ -36,7 +36,7 @@ pub enum FrameError {
     TooLong {
         /// Length in the prefix of the message.
         length: usize,
-        /// Maximum length.
+        /// Maximum message length that the decoder allows, in bytes.
         limit: usize,
     },
 }

@@ -73,7 +73,7 @@ pub mod code {
     pub const PERMISSION_DENIED: i32 = 403;
     /// Any other error, including a failed compare-and-set.
     pub const FAILED: i32 = 500;
-    /// The body does not match its type, or this client may not send it.
+    /// The body does not match the declared request type, or this client may not send it.
     pub const BAD_REQUEST: i32 = 502;
     /// Too many requests.
     pub const OVER_THRESHOLD: i32 = 503;

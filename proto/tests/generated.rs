@@ -56,7 +56,8 @@ fn generate(root: &Path) -> BTreeMap<String, String> {
     prost_build::Config::new()
         .bytes(["."])
         .btree_map(["."])
-        // An empty step takes a few bytes in the log. Without a box it would take half a KiB in memory.
+        // An empty `ConfigStep` takes a few bytes in the Raft log. Without a box it would take half a KiB in
+        // memory.
         .boxed(".command.ConfigStep.change")
         .default_package_filename("nacos_grpc_service")
         .out_dir(out.path())

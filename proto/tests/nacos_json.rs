@@ -154,7 +154,7 @@ fn instance_has_all_fields_and_decimal_weight() {
 }
 
 #[test]
-fn contract_sample_responses_match_exactly() {
+fn responses_match_protocol_samples_exactly() {
     let response = ConfigQueryResponse {
         content: Some("a=1".into()),
         md5: Some("3872c9ae3f427af0be0ead09d07ae2cf".into()),

@@ -5,7 +5,7 @@ use prost::Message as _;
 use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, frame};
 use proto::nacos::{self, HEADERS_MAX, Payload, PayloadError, Response, config, naming, remote, wire};
 
-/// Golden bytes, derived from the field numbers alone.
+/// The expected encoding of a health check, derived from the protobuf field numbers alone.
 const HEALTH_CHECK: &[u8] = b"\x12\x25\
     \x1a\x12HealthCheckRequest\
     \x3a\x06\x0a\x01a\x12\x01b\
@@ -67,8 +67,8 @@ fn encoding_is_compatible_with_generated_code() {
     assert_eq!(again, request);
 }
 
-/// Encoding uses one allocation. The lengths before a body take one to four bytes, and every size must be encoded
-/// correctly.
+/// Encoding uses one allocation. The length prefixes of a body take one to four bytes, and every size must be
+/// encoded correctly.
 #[test]
 fn every_body_length_round_trips() {
     for length in [

@@ -113,7 +113,7 @@ impl Connection {
         let mut buffer = [0; QUERY_BYTES_MAX];
         let Some(message) = buffer.get_mut(..length) else {
             self.responder.counters.count_tcp(DnsOutcome::Malformed);
-            return Err(io::Error::other("the message is too large"));
+            return Err(io::Error::other("the DNS message is too large"));
         };
         self.stream.read_exact(message).await?;
         self.record_activity();

@@ -77,7 +77,7 @@ pub(super) async fn admit_and_run(
 /// Error message for requests that exceed the node's concurrency limit.
 pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str = "too many concurrent requests, nothing was done";
 
-/// The client that a request is accounted to.
+/// Identifies the client that admission control charges a request to.
 pub(super) fn admission_client(call: &Call) -> Client {
     let address = guard::remote_ip(call);
     let mut proxies = call.services().node.trusted.proxies.iter();
@@ -126,8 +126,8 @@ fn classify_exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
     is_upkeep.then_some(ExemptRequest::Lifecycle)
 }
 
-/// Excludes a request from the in-flight count while it waits. Otherwise waiting requests would sustain the pressure
-/// that blocks them.
+/// Excludes a request from the in-flight count while it waits for admission. Otherwise waiting requests would
+/// sustain the overload that blocks them.
 struct AdmissionWaitGuard<'a>(&'a GrpcMetrics);
 
 impl<'a> AdmissionWaitGuard<'a> {
@@ -173,7 +173,7 @@ mod tests {
         }
     }
 
-    /// Every new request type must be listed here or among the writes.
+    /// Every new request type must be listed here as a read, or in `is_write`.
     #[test]
     fn every_request_type_is_classified_as_read_or_write() {
         for row in crate::grpc::handlers::handler_entries() {

@@ -25,11 +25,12 @@ pub(super) const BODIES_BYTES_MAX: usize = 256 << 20;
 /// Maximum total size of one connection's requests: three of the largest messages, so that no connection can use the
 /// whole budget.
 pub(super) const CONNECTION_BODIES_BYTES_MAX: usize = 32 << 20;
-/// A message up to this size is not counted if it arrives in one piece. Incomplete messages are always counted, even
-/// small ones: otherwise a thousand unfinished streams of 64 KiB would use 64 MiB for a single connection. The
-/// flow-control windows do not prevent this, because they are released as bytes arrive.
+/// A message up to this size is not charged to the memory budget if it arrives in one piece. Incomplete
+/// messages are always charged, even small ones: otherwise a thousand unfinished streams of 64 KiB would use
+/// 64 MiB for a single connection. The flow-control windows do not prevent this, because they are released as
+/// bytes arrive.
 const UNCOUNTED_MESSAGE_BYTES_MAX: usize = 64 << 10;
-/// Minimum number of bytes reserved at a time.
+/// Minimum number of bytes reserved from the memory budget at a time.
 pub(super) const RESERVATION_STEP_BYTES: usize = 4 << 10;
 /// Granularity of the memory budget, in bytes.
 const BUDGET_UNIT_BYTES: usize = 1 << 10;

@@ -22,8 +22,8 @@ const RESPONSES_BYTES_MAX: usize = 4 << 20;
 const CLIENT_CACHE_KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 
 impl Client {
-    /// Returns whether the query applies to this client. SDKs also have connections for naming, which they label as
-    /// such.
+    /// Returns whether this is a config client at the queried address. SDKs also have connections for naming,
+    /// which they label as such.
     fn is_config_client_at(&self, ip: &str) -> bool {
         let is_there = address::same_host(&self.setup.client_ip, ip)
             || address::parse_ip(ip) == Some(self.remote.ip().to_canonical());

@@ -20,7 +20,7 @@ use engine::shutdown::Shutdown;
 /// [`Client::is_unregistered`].
 #[derive(Debug)]
 pub struct Client {
-    /// `<epochMillis>_<remoteIp>_<remotePort>`, known to the client and shown in consoles.
+    /// Connection ID: `<epochMillis>_<remoteIp>_<remotePort>`, known to the client and shown in consoles.
     pub id: Arc<str>,
     /// Remote address of the connection.
     pub remote: SocketAddr,
@@ -38,7 +38,7 @@ pub struct Client {
     pub(super) has_withheld_pushes: AtomicBool,
     /// True once this node, because it is lagging, has asked the client to reconnect to another node.
     pub(super) is_evacuated: AtomicBool,
-    /// True if the client is in [`Connections::to_review`].
+    /// True if the client is queued for a permission recheck in [`Connections::to_review`].
     needs_review: AtomicBool,
     extensions: Mutex<Option<Extensions>>,
 }
@@ -49,13 +49,13 @@ pub struct ClientSetup {
     /// The address that the client reports, or the socket address if it reports none. Behind NAT, many clients share
     /// the latter.
     pub client_ip: Box<str>,
-    /// For example `Nacos-Java-Client:v2.5.1`.
+    /// SDK name and version, such as `Nacos-Java-Client:v2.5.1`.
     pub version: Box<str>,
     /// Name of the application, taken from the labels; may be empty.
     pub app_name: Box<str>,
     /// The namespace as sent by the client. Only shown in client lists.
     pub namespace: Box<str>,
-    /// `source`, `module`, `AppName`, `Vipserver-Tag`, `app_<name>` …
+    /// Connection labels: `source`, `module`, `AppName`, `Vipserver-Tag`, `app_<name>` …
     pub labels: Arc<ClientLabels>,
     /// Features that the client supports; `None` for clients before 2.3, which do not send them.
     pub abilities: Option<BTreeMap<Box<str>, bool>>,
@@ -125,7 +125,7 @@ impl Client {
         Some(created)
     }
 
-    /// Like [`Client::extension`], without creating it.
+    /// Like [`Client::extension`], but does not create missing state.
     pub fn find_extension<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
         let extensions = self.extensions();
         let kind = TypeId::of::<T>();

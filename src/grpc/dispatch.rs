@@ -37,7 +37,7 @@ use engine::shutdown::Shutdown;
 /// A request type and its handler. Handlers define their rows with `rows!`.
 #[derive(Debug)]
 pub struct HandlerEntry {
-    /// Name of the type in the metadata of a payload.
+    /// Name of the request type in the metadata of a payload.
     pub name: &'static str,
     pub(super) run: fn(Call) -> BoxFuture<'static, EncodedResponse>,
 }
@@ -54,7 +54,7 @@ pub struct Call {
     pub(super) accepts_gzip: bool,
     /// The user determined by the access check.
     pub(super) identity: OnceLock<Identity>,
-    /// See [`Caller::authorization`].
+    /// The authorization that is passed to the service layer as [`Caller::authorization`].
     pub(super) authorization: OnceLock<Authorization>,
     /// How long the request waited for admission, or why it must not be executed.
     pub(super) admitted: Result<Duration, Failure>,
@@ -103,8 +103,8 @@ impl Call {
         Ok(())
     }
 
-    /// Like `caller`, but the service layer records the denials. Used for requests whose resources are known only to
-    /// the service layer.
+    /// Like `caller`, but the service layer records denied permissions. Used for requests whose resources are
+    /// known only to the service layer.
     pub fn caller_recording_denials(&self) -> Caller {
         let mut caller = self.caller();
         // The access check has already recorded clients without credentials.
@@ -124,7 +124,7 @@ impl Call {
         caller
     }
 
-    /// The filter for lists of this kind in a namespace, according to the caller's permissions.
+    /// The filter that hides the resources of this kind that the caller may not read in a namespace.
     pub(super) fn visibility_filter(
         &self,
         kind: Kind,
@@ -280,7 +280,7 @@ impl From<Error> for Failure {
 pub struct EncodedResponse {
     /// The complete gRPC message.
     pub(super) frame: Frame,
-    /// Whether the request succeeded, for the counters.
+    /// Whether the request succeeded, for the metrics.
     pub(super) succeeded: bool,
     /// Whether the request was rejected but may succeed later.
     pub(super) is_temporary: bool,
@@ -456,7 +456,7 @@ macro_rules! rows {
 
 pub(super) use rows;
 
-/// The response to a body that does not match its type.
+/// The error response for a body that cannot be parsed as the declared request type.
 pub(super) fn malformed_body_response(call: &Call, error: &nacos::ReadError) -> EncodedResponse {
     let kind = call.payload.type_name();
     call.gateway

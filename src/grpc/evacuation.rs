@@ -19,15 +19,16 @@ use engine::clock;
 
 /// Interval between checks for clients that are due for another reconnect request.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay between the first and the second request to a client. It doubles with each additional request.
+/// Delay between the first and the second reconnect request to a client. It doubles with each additional
+/// request.
 const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
 /// Remote address, reported address and application name.
 type ApplicationKey = (IpAddr, Box<str>, Box<str>);
 
-/// Per application, the time of the next request and the current backoff. Bounded by the applications that were
-/// connected within [`BACKOFF_MAX`].
+/// Per application, the time of the next reconnect request and the current backoff. Bounded by the
+/// applications that were connected within [`BACKOFF_MAX`].
 #[derive(Debug, Default)]
 struct Backoffs(HashMap<ApplicationKey, (Instant, Duration)>);
 
@@ -48,7 +49,7 @@ impl Backoffs {
     }
 }
 
-/// Asks clients to move while the node is lagging. Never returns.
+/// Asks clients to reconnect to another node while this node is lagging. Never returns.
 pub(super) async fn run(gateway: Arc<Gateway>) {
     let is_lagging = || gateway.readiness.is_lagging();
     loop {

@@ -115,7 +115,7 @@ impl Gateway {
         }
     }
 
-    /// Access control; `None` without services.
+    /// The access control service; `None` in transport-level tests.
     pub(super) fn access(&self) -> Option<&Access> {
         self.services.as_ref().map(|services| &*services.access)
     }
@@ -127,7 +127,7 @@ impl Gateway {
         self.compresses && offered.any(|name| name.trim_ascii() == b"gzip")
     }
 
-    /// The node's information about its clients; `None` without services.
+    /// The service that tracks this node's clients; `None` in transport-level tests.
     pub(super) fn clients(&self) -> Option<&Clients> {
         self.services.as_ref().map(|services| &*services.clients)
     }
@@ -154,13 +154,13 @@ impl Gateway {
     /// Counts a malformed request, and logs it once a minute for each address.
     pub(super) fn record_malformed_request(&self, remote: SocketAddr, reason: &dyn fmt::Display) {
         self.metrics.malformed.fetch_add(1, Relaxed);
-        self.log_client_error(remote, "sent a malformed message", reason);
+        self.log_client_error(remote, "client sent a malformed message", reason);
     }
 
     /// Logs a client error, at most once a minute per address.
     pub(super) fn log_client_error(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
         if let Some(silent) = self.error_log_limiter.record(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "client {what}: {reason}");
+            warn!(%remote, silent, "{what}: {reason}");
         }
     }
 }

@@ -95,8 +95,8 @@ async fn identify_and_check<R: RequiresPermissions>(
             Ok(who) => {
                 let mut permits = |needs: AccessRequirement<'_>| access.check_permission(&who, &needs);
                 let permitted = match is_observed {
-                    // Operators must be informed of every resource that will be omitted from the response, so all
-                    // resources are checked.
+                    // Check all resources, so that each one that the client may not use is reported to
+                    // operators.
                     true => request.check_permissions(&mut permits),
                     false => request.check_any_permission(&mut permits),
                 };
@@ -237,7 +237,8 @@ fn check_service_access(
     }
 }
 
-/// The name in a specification or card, which determines the resource that is written. Empty if there is none.
+/// The name in an MCP server specification or agent card, which determines the resource that is written.
+/// Empty if there is none.
 fn resource_name_from_spec(json: &Json<'_>) -> String {
     let fields = json
         .0
@@ -264,8 +265,8 @@ fn check_ai_resource_access(
     ))
 }
 
-/// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it may read,
-/// so it is denied only if there can be none.
+/// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it
+/// may read, so it is denied only if no readable resource can match.
 pub(super) fn check_pattern_access(
     text: &str,
     kind: Kind,

@@ -151,7 +151,7 @@ impl DisconnectSummary {
     }
 }
 
-/// Maximum number of examples in the log line.
+/// Maximum number of disconnected clients that the log line names.
 const EXAMPLES_MAX: usize = 3;
 
 #[cfg(test)]

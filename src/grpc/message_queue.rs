@@ -53,7 +53,7 @@ struct QueueState {
     sender: Option<Waker>,
 }
 
-/// Reason why a message was not accepted.
+/// Reason why a message was not enqueued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EnqueueError {
     /// The client is not currently reading.
@@ -84,8 +84,8 @@ impl MessageQueue {
         }
     }
 
-    /// Sends a message immediately, or as soon as there is capacity. Messages are sent in call order. Returns the end
-    /// position of the message, for [`MessageQueue::sent`].
+    /// Sends a message immediately, or as soon as there is capacity. Messages are sent in call order. Returns
+    /// the end position of the message, for [`MessageQueue::wait_until_sent`].
     ///
     /// # Errors
     /// The message was not accepted and will not be sent.

@@ -30,7 +30,8 @@ const RECORD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A client's permissions, combined from all credentials that it has presented on its connection.
 pub(super) struct ClientPermissions<'a> {
-    /// `None` while authentication is not required, in which case everything is allowed.
+    /// The access control service; `None` while authentication is not required, in which case everything is
+    /// allowed.
     access: Option<&'a Access>,
     identities: Vec<Identity>,
 }
@@ -92,8 +93,8 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
             .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);
         if !is_known {
             known = Some(now);
-            // The second round covers requests that passed the check before the change and took effect after the first
-            // round.
+            // Recheck twice: the second pass covers requests that were authorized before the permission
+            // change but took effect after the first pass.
             looks = 2;
         }
         let clients = match looks {

@@ -32,7 +32,7 @@ pub enum PushError {
     #[error("the client is reading pushes too slowly")]
     Busy,
     /// No acknowledgement arrived in time. The client may nevertheless have handled the push.
-    #[error("timed out waiting for the acknowledgement")]
+    #[error("timed out waiting for the client to acknowledge the push")]
     TimedOut,
     /// The client could not handle the push.
     #[error("the client returned error {code}: {message}")]
@@ -129,7 +129,7 @@ impl Client {
         let started = self
             .pushes
             .enqueue_push(|id| Frame::with_json_field(&message(id), name, &json, takes_gzip))?;
-        // Compression does not reduce the time that the client needs to parse the list.
+        // Compression does not reduce the time that the client needs to parse the JSON.
         let bytes = started.sent.bytes.max(json.size_bytes() as u64);
         drop(json);
         let late = self.pushes.ack_deadline(

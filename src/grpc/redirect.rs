@@ -102,7 +102,7 @@ impl ClientConnections for Connections {
     }
 }
 
-/// Asks these clients to move, as long as `is_wanted` returns true.
+/// Asks these clients to reconnect to another node, as long as `is_wanted` returns true.
 pub(super) async fn move_in_batches(
     clients: &[Arc<Client>],
     to: Option<&RedirectTarget>,

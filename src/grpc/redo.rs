@@ -30,10 +30,10 @@ const RETRYING_SDKS: [&str; 2] = ["Nacos-Java-Client", "Nacos-Python-Client"];
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(8);
 
-/// Maximum size of the stored requests, per connection and per process.
+/// Maximum size of the rejected requests stored for retry, per connection and per process.
 const CONNECTION_BYTES_MAX: usize = 8 << 20;
 static PROCESS_MEMORY_BUDGET: Semaphore = Semaphore::const_new(64 << 20);
-/// Memory overhead of a stored request, in addition to its message.
+/// Memory overhead of a request stored for retry, in addition to its message.
 const OVERHEAD_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -42,7 +42,7 @@ enum RedoRequestKind {
     Subscription,
 }
 
-/// Requests with the same key replace each other.
+/// Request kind and service. Only the newest request with each key is retried.
 type RedoKey = (RedoRequestKind, ServiceKey);
 
 /// The requests of one connection that are in progress or were rejected.

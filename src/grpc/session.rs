@@ -62,9 +62,9 @@ pub(super) struct GrpcSession {
     /// Messages for the stream. Set as soon as the stream opens, because the stream must also be ended if the client
     /// never registers.
     queue: Mutex<Option<Arc<MessageQueue>>>,
-    /// Budget for unsent responses, in KiB.
+    /// Memory budget for unsent responses, in KiB.
     response_budget: Semaphore,
-    /// Budget for requests that are being read.
+    /// Memory budget for requests that are being read.
     pub(super) body_budget: MemoryBudget,
     /// The connection's slot in the admission queue. `None` in transport-level tests.
     admission_slot: Option<ConnectionSlot>,
@@ -127,7 +127,7 @@ impl GrpcSession {
         !self.has_stream.swap(true, Ordering::AcqRel)
     }
 
-    /// Sets the queue of the stream.
+    /// Sets the outgoing message queue of the bidirectional stream.
     pub(super) fn set_queue(&self, queue: Arc<MessageQueue>) {
         *self.lock_queue() = Some(queue);
     }
@@ -220,7 +220,7 @@ impl GrpcSession {
             let rejection = format!("{name} is only accepted from cluster nodes, not from clients.");
             self.gateway.log_client_error(
                 self.connection.remote,
-                "request was rejected",
+                "client request was rejected",
                 &format_args!("{rejection}"),
             );
             return EncodedResponse::error(code::BAD_REQUEST, &rejection);
@@ -386,7 +386,7 @@ impl GrpcSession {
                 .fetch_add(1, Ordering::Relaxed);
             self.gateway.log_client_error(
                 self.connection.remote,
-                "response was aborted",
+                "client response was aborted",
                 &"the client is not reading its responses",
             );
             stream.send_reset(Reason::ENHANCE_YOUR_CALM);
@@ -398,7 +398,7 @@ impl GrpcSession {
         {
             self.gateway.log_client_error(
                 self.connection.remote,
-                "response was aborted",
+                "client response was aborted",
                 &"the client read the response too slowly",
             );
             stream.send_reset(Reason::CANCEL);

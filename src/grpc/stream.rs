@@ -27,9 +27,9 @@ use domain::config::ClientLabels;
 use engine::cluster::BoxFuture;
 use engine::listener::{GrpcStatus, reject_with_status};
 
-/// Incomplete messages count against the budget as for unary requests, but only beyond this size. Regular messages on
-/// this stream are smaller. If one arrives in two chunks, it must not be rejected because other clients have exhausted
-/// the budget.
+/// Incomplete messages count against the memory budget as for unary requests, but only beyond this size.
+/// Regular messages on this stream are smaller. If one arrives in two chunks, it must not be rejected because
+/// other clients have exhausted the budget.
 const UNCOUNTED_BYTES: usize = RESERVATION_STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_POLL: usize = 32;
@@ -87,7 +87,7 @@ pub(super) fn open_stream(
 /// The open stream of a client. Dropping it unregisters the client.
 struct ClientStream {
     session: Arc<GrpcSession>,
-    /// The queue until the client is registered; afterwards the client owns it.
+    /// The outgoing message queue until the client is registered; afterwards the client owns it.
     queue: Option<Arc<MessageQueue>>,
     client: Option<Arc<Client>>,
     body: RecvStream,

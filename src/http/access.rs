@@ -182,7 +182,7 @@ fn admin_exists_reply(dialect: Dialect) -> Reply {
     reply::json(dialect.content_type(), &body)
 }
 
-/// POST `/users`.
+/// POST `/users`: creates a user.
 fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
     let (user, password) = (
         call.params.required("username")?.to_owned(),
@@ -231,7 +231,6 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// DELETE `/users`.
 fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
     run_access_change(call, "delete user ok!", move |services, caller| async move {
@@ -239,7 +238,7 @@ fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// POST `/roles`.
+/// POST `/roles`: assigns a role to a user.
 fn assign_role(call: Call<'_>) -> Result<HandlerOutput> {
     let (role, user) = (
         call.params.required("role")?.to_owned(),
@@ -264,12 +263,12 @@ fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// POST `/permissions`.
+/// POST `/permissions`: grants a permission to a role.
 fn grant_permission(call: Call<'_>) -> Result<HandlerOutput> {
     set_permission(call, "add permission ok!", true)
 }
 
-/// DELETE `/permissions`.
+/// DELETE `/permissions`: revokes a permission from a role.
 fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
     set_permission(call, "delete permission ok!", false)
 }
@@ -290,7 +289,7 @@ fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Han
     })
 }
 
-/// Waits for a change to complete and responds with `done`.
+/// Waits for a user, role or permission change to complete and responds with `done`.
 fn run_access_change<Work>(
     call: Call<'_>,
     done: impl Into<String>,
@@ -304,7 +303,6 @@ where
     call.await_and_reply_success(changed, done)
 }
 
-/// GET `/users`.
 fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
     list_access_page(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
@@ -313,7 +311,6 @@ fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// GET `/roles`.
 fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
     list_access_page(call, |access, wanted, page| {
         access
@@ -379,7 +376,6 @@ fn search_user_names(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(names)
 }
 
-/// GET `/roles/search`.
 fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("role")?;
     let wanted = AccessFilter {

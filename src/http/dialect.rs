@@ -18,11 +18,11 @@ use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 pub(super) enum Dialect {
     /// API v1 below `/v1/cs`: values without an envelope. Errors are text.
     V1Config,
-    /// API v1 below `/v1/ns`: values without an envelope, and text for a change. Errors are unwrapped text, or an empty
-    /// body while the registry is loading.
+    /// API v1 below `/v1/ns`: values without an envelope, and text for a write. Errors are text without the
+    /// `caused:` prefix, or an empty body while the registry is loading.
     V1Naming,
-    /// Other routes of v1: values without an envelope, and `{"code":200,"message":null,"data":…}` for a change. Errors
-    /// are text.
+    /// Other routes of v1: values without an envelope, and `{"code":200,"message":null,"data":…}` for a
+    /// write. Errors are text.
     V1,
     /// Routes of v1 for nodes and namespaces: always `{"code":200,…}`. Errors are text.
     V1Core,
@@ -75,7 +75,7 @@ impl Dialect {
         }
     }
 
-    /// The response to a query.
+    /// Builds a success response with a value, in the format of this API version.
     pub(super) fn reply(self, value: impl Serialize) -> Reply {
         reply::json(self.content_type(), &self.envelope(value))
     }
@@ -121,7 +121,7 @@ impl Dialect {
         Ok(reply::with_buffers(self.content_type(), pieces))
     }
 
-    /// The response to a successful change.
+    /// The response to a successful write.
     pub(super) fn success_reply(self, value: impl Serialize) -> Reply {
         match self {
             Dialect::V1Naming => match json!(value) {

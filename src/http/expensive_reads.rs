@@ -1,5 +1,5 @@
-//! Responses that take a lot of time or memory. They wait for an expensive-read permit, and are charged to their client
-//! at a higher cost.
+//! Responses that take a lot of time or memory. Their concurrency is limited, and each counts as several
+//! requests towards its client's rate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl Call<'_> {
         self.run_with_read_permit(LIST_RESERVATION_BYTES, self.reply_blocking(read)?)
     }
 
-    /// Responds with an export, which `begin` starts once a permit is available.
+    /// Responds with an export, which `begin` starts once a permit for expensive reads is available.
     pub(super) fn reply_export(
         &self,
         begin: impl FnOnce() -> Reply + Send + 'static,
@@ -45,7 +45,8 @@ impl Call<'_> {
         )
     }
 
-    /// Starts a response only once a permit is available. `bytes` is the maximum memory needed to build it.
+    /// Starts a response only once a permit for expensive reads is available. `bytes` is the maximum memory
+    /// needed to build it.
     pub(super) fn run_with_read_permit(
         &self,
         bytes: usize,

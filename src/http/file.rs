@@ -15,7 +15,7 @@ pub(super) struct Upload {
 }
 
 impl Upload {
-    /// A file of this length, which is read from its beginning.
+    /// Wraps an uploaded file of the given length, which is read from its beginning.
     pub(super) fn new(file: File, bytes: u64) -> Upload {
         Upload {
             file: Arc::new(file),

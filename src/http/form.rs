@@ -51,12 +51,12 @@ pub(super) enum FormError {
 /// The version of the API that a request uses. Each one has its own parameters for namespace and group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ApiVersion {
-    /// `tenant` and `group`.
+    /// API v1, with the parameters `tenant` and `group`.
     #[default]
     V1,
-    /// `namespaceId` and `group`.
+    /// API v2, with the parameters `namespaceId` and `group`.
     V2,
-    /// `namespaceId` and `groupName`.
+    /// API v3, with the parameters `namespaceId` and `groupName`.
     V3,
 }
 
@@ -142,7 +142,8 @@ impl<'a> Params<'a> {
         self.get(name).ok_or(Error::missing_parameter(name))
     }
 
-    /// A number; `None` if the parameter is missing or blank. `kind` is the name of its type in errors, as Nacos writes it.
+    /// Parses a numeric parameter; `None` if the parameter is missing or blank. `kind` is the name of its
+    /// type in errors, as Nacos writes it.
     pub(super) fn number<Number: FromStr>(
         &self,
         name: &str,
@@ -168,7 +169,7 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// The elements of a list, without blank ones.
+    /// The elements of a comma-separated list parameter, without blank ones.
     pub(super) fn list_elements(&self, name: &str) -> Vec<String> {
         let list = self.list(&[name]).unwrap_or_default();
         let texts = list.split(',').map(str::trim).filter(|text| !text.is_empty());
@@ -209,7 +210,7 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// How this request spells the default namespace.
+    /// Whether this request names the default namespace `public` or leaves it empty.
     pub(super) fn namespace_spelling(&self) -> NamespaceSpelling {
         NamespaceSpelling(match self.namespace() {
             Some(NamespaceId::PUBLIC) => NamespaceId::PUBLIC,

@@ -27,9 +27,9 @@ use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::error::Result;
 
-/// The protected area of a route; `None` if the route is open to everyone. Routes for configs and services need the
-/// same permissions everywhere, but the area depends on the path: `/v3/admin` belongs to administration and
-/// `/v3/console` to access control.
+/// The API area of a route, which determines whether it requires authentication; `None` if the route is open
+/// to everyone. Routes for configs and services need the same permissions everywhere, but the area depends on
+/// the path: `/v3/admin` belongs to administration and `/v3/console` to access control.
 fn api_area(route: &Route) -> Option<ApiArea> {
     let by_class = match route.access {
         Access::Open => return None,
@@ -54,8 +54,8 @@ fn api_area(route: &Route) -> Option<ApiArea> {
     })
 }
 
-/// True for operations of administrators, which are written to the log. (Changes of configs are recorded in their
-/// history.)
+/// True for operations of administrators, which are written to the audit log. (Changes of configs are
+/// recorded in their history.)
 pub(super) fn is_audited(route: &Route) -> bool {
     match route.access {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
@@ -78,7 +78,8 @@ fn check_route_permissions(
         let name = names::raw_config_name(params);
         match name.key() {
             Ok(key) => permit(AccessRequirement::Resource(Resource::config(&key), action)),
-            // The name is incomplete or invalid. A missing part then requires permission for all its values.
+            // The resource name is incomplete or invalid. A missing part (such as the group) then requires
+            // permission for all its possible values.
             Err(_) => {
                 let given = |text: Option<&'_ str>| {
                     text.map(str::trim)
@@ -119,7 +120,7 @@ fn check_route_permissions(
         Access::ConfigReadOrList => one_config(Action::Read),
         Access::NamingRead => service(Action::Read),
         Access::NamingWrite => service(Action::Write),
-        // The handler checks everything else, because the resource is only known there.
+        // The handler checks the remaining permissions, because the resource is only known there.
         Access::Checked
         | Access::Shown
         | Access::ConfigList
@@ -212,7 +213,7 @@ async fn identify_and_check(
     if area == ApiArea::Applications {
         access.unauthorized_requests.record_rejected(&refusable, reason);
     }
-    // No user can log in before an administrator exists. Applications get the Nacos messages.
+    // No user can log in before an administrator exists. Applications get the usual Nacos error messages.
     let is_early = denied == AccessDenied::NoUser
         && area != ApiArea::Applications
         && !access.directory().is_initialized();
@@ -328,7 +329,7 @@ impl Call<'_> {
         self.permissions().check_permission(resource, action)
     }
 
-    /// The part of a list that the client may see, in one namespace or in all.
+    /// The filter that limits a list to the resources that the client may see, in one namespace or in all.
     pub(super) fn visibility_filter(
         &self,
         kind: Kind,
@@ -373,8 +374,8 @@ impl Call<'_> {
     }
 }
 
-/// The address of the client for comparisons: that of the connection, or the one reported by a trusted proxy. Other
-/// information is not trusted.
+/// The address of the client for access checks: that of the connection, or the one reported by a trusted
+/// proxy. Other information is not trusted.
 pub(super) fn trusted_client_ip(request: &Request) -> IpAddr {
     match request.proxying {
         ProxyInfo::Forwarded(address) => address.to_canonical(),

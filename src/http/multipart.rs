@@ -16,7 +16,7 @@ mod file_extractor;
 /// Name of the part with a file of configs. It is not a parameter and need not be text.
 const FILE_PART_NAME: &str = "file";
 
-/// The fields of a body, in their order.
+/// Iterates over the fields of a multipart body, in order.
 #[derive(Debug)]
 pub(super) struct MultipartFields<'a> {
     /// The body after the last delimiter that was read; `None` after the closing delimiter and after an error.
@@ -28,7 +28,7 @@ pub(super) struct MultipartFields<'a> {
 }
 
 impl<'a> MultipartFields<'a> {
-    /// The parts of a body with this `Content-Type`.
+    /// Creates a parser for a multipart body with this `Content-Type`.
     ///
     /// # Errors
     /// The boundary is missing in the header or in the body.

@@ -49,8 +49,9 @@ pub(super) fn is_list_request(params: &Params<'_>) -> bool {
 }
 
 impl Call<'_> {
-    /// The config in the request. In API v3, missing and blank names cause the same error. Names that are not allowed
-    /// for new configs are rejected unless such a config exists, so that it can still be read and deleted.
+    /// Parses the key of the requested config. In API v3, missing and blank names cause the same error. Names
+    /// that are not allowed for new configs are rejected unless such a config exists, so that it can still be
+    /// read and deleted.
     pub(super) fn config_key(&self) -> Result<ConfigKey> {
         let name = raw_config_name(&self.params);
         if self.route.dialect.version() != ApiVersion::V3 {
@@ -77,7 +78,7 @@ impl Call<'_> {
         }
     }
 
-    /// The service in the request.
+    /// Parses the key of the requested service.
     pub(super) fn service_key(&self) -> Result<ServiceKey> {
         raw_service_name(&self.params).key()
     }

@@ -17,7 +17,7 @@ use super::routes::{Call, Route, Verb};
 /// Returns the schema of a type, and adds the definitions that it refers to.
 pub type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
 
-/// The description of a route.
+/// The OpenAPI description of a route.
 #[derive(Debug)]
 pub struct Operation {
     /// Method of the route.
@@ -28,7 +28,7 @@ pub struct Operation {
     pub id: &'static str,
     /// Lines of the description.
     pub description: &'static [&'static str],
-    /// Groups of parameters.
+    /// The operation's parameters, in groups that operations can share.
     pub parameters: &'static [&'static [Parameter]],
     /// The JSON body of the request, if there is one.
     pub body: &'static [SchemaFn],
@@ -76,7 +76,8 @@ pub enum Response {
     Redirect,
 }
 
-/// True for the routes that must have a description: those that Nacos does not have, and the login that they need.
+/// True for the routes that must have an OpenAPI description: those that Nacos does not have, and the login
+/// that they need.
 pub fn requires_description(route: &Route) -> bool {
     route.path.contains("/rnacos") || route.path == "/v3/auth/user/login"
 }
@@ -124,8 +125,8 @@ pub fn parameters_read(operation: &Operation) -> BTreeSet<String> {
     ParameterRecorder::new(operation.method.as_str(), operation.path).names()
 }
 
-/// Starts recording the parameters of a described route. Call it just before the handler, because access control also
-/// reads parameters.
+/// Starts recording the parameters of a route that has an OpenAPI description. Call it just before the
+/// handler, because access control also reads parameters.
 pub(super) fn record_parameters(mut call: Call<'_>) -> Call<'_> {
     if requires_description(call.route) {
         call.params.recorder = ParameterRecorder::new(call.route.method.as_str(), call.route.path);

@@ -1,5 +1,6 @@
-//! Release options in the parameters of a request whose body has a Nacos format: imports, clones and the AI registry.
-//! The parameters have the same names as the fields of `/v3/console/rnacos/releases`.
+//! Parses release options (such as dry run or proposal) from the parameters of a request whose body has a
+//! Nacos format: imports, clones and the AI registry. The parameters have the same names as the fields of
+//! `/v3/console/rnacos/releases`.
 
 use super::routes::Call;
 use crate::service::Caller;

@@ -41,17 +41,17 @@ pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body:
     reply
 }
 
-/// Status 200 with text.
+/// Builds a 200 response with a plain-text body.
 pub(super) fn text(body: impl Into<Bytes>) -> Reply {
     reply(StatusCode::OK, Some(TEXT), body)
 }
 
-/// Status 200 with a JSON value.
+/// Builds a 200 response with a JSON body.
 pub(super) fn json(content_type: HeaderValue, value: &impl Serialize) -> Reply {
     json_with_status(StatusCode::OK, content_type, value)
 }
 
-/// A JSON value with any status.
+/// Builds a JSON response with the given status.
 pub(super) fn json_with_status(
     status: StatusCode,
     content_type: HeaderValue,
@@ -70,25 +70,25 @@ pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, dat
     json_with_status(status, JSON, &CodedJson { code, message, data })
 }
 
-/// Status 200 with a JSON Lines body, which is streamed while `write` runs.
+/// Builds a 200 response with a JSON Lines body, which is streamed while `write` runs.
 pub(super) fn json_lines(write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static) -> Reply {
     with_content(JSON_LINES, Content::from_writer(write))
 }
 
-/// Status 200 with a complete or streamed body.
+/// Builds a 200 response with a complete or streamed body.
 pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply {
     let mut reply = Response::new(content);
     reply.headers_mut().insert(CONTENT_TYPE, content_type);
     reply
 }
 
-/// Status 200 with a body that consists of these buffers. They are not copied.
+/// Builds a 200 response with a body that consists of these buffers. They are not copied.
 pub(super) fn with_buffers(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
     with_content(content_type, Content::Buffers(pieces.collect()))
 }
 
-/// Status 200 with these headers.
+/// Builds a 200 response with the given headers.
 pub(super) fn with_headers(headers: HeaderMap, body: Bytes) -> Reply {
     let mut reply = Response::new(Content::Full(Full::new(body)));
     *reply.headers_mut() = headers;
@@ -134,7 +134,7 @@ pub(super) fn no_cache(headers: &mut HeaderMap) {
 pub(super) struct CodedJson<Message, Data> {
     /// 200 (Nacos 1) or 0 (Nacos 2 and 3) means success; see `api_code` for others.
     pub code: i32,
-    /// Short message for the code.
+    /// Short message for the Nacos result code.
     pub message: Message,
     /// The value, or a detailed error message.
     pub data: Data,
@@ -178,7 +178,7 @@ impl<Items: Iterator<Item: Serialize> + Clone> Serialize for LazyList<Items> {
     }
 }
 
-/// An error in the format of the Java server's framework.
+/// An error in the format of Spring's error page, which Nacos uses.
 pub(super) fn spring_error(
     status: StatusCode,
     content_type: HeaderValue,

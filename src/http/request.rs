@@ -23,7 +23,7 @@ pub(super) struct Request {
     pub headers: HeaderMap,
     /// Body of the request.
     pub body: Bytes,
-    /// The file of a large form. `body` then contains an empty file in its place.
+    /// The uploaded file of a large form, stored on disk. `body` then contains an empty file in its place.
     pub upload: Option<Upload>,
     /// The query of a very long request line, which does not fit into a [`Uri`].
     pub long_query: Option<Bytes>,
@@ -136,8 +136,9 @@ impl Request {
         claimed.filter(|ip| !ip.is_empty() && ip.len() <= 128)
     }
 
-    /// The address to which notifications may be sent. `claimed` is the address that the client reports. It is only
-    /// used behind a trusted NAT gateway; otherwise any client could direct notifications to other machines.
+    /// The address to which UDP notifications may be sent. `claimed` is the address that the client reports.
+    /// It is only used behind a trusted NAT gateway; otherwise any client could direct notifications to other
+    /// machines.
     pub(super) fn notification_address(&self, claimed: &str) -> IpAddr {
         match self.proxying {
             ProxyInfo::Forwarded(address) => address,

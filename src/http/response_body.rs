@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_ended_body_is_complete() {
+    async fn streamed_body_fails_unless_writer_finishes() {
         let whole = received_bytes(|mut writer| {
             let created = writer.write_all(&vec![7; 1 << 20]);
             writer.end(created);

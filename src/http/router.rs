@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn key_matches_one_segment() {
+    fn path_parameter_matches_one_segment() {
         let statuses = "/v2/ns/instance/statuses/{key}";
         for path in ["g@@s", "g%40%40s", "{key}", "g@@s/"] {
             let path = format!("/nacos/v2/ns/instance/statuses/{path}");

@@ -52,11 +52,14 @@ impl Route {
 /// Data that a node must have before it can serve a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequiredData {
-    /// The replicated state. A starting or lagging node waits until it has caught up, or responds with 503.
+    /// The route needs the replicated state. A starting or lagging node waits until it has caught up, or
+    /// responds with 503.
     Log,
-    /// Everything that the leader has committed. For writes that compare with the state first.
+    /// The route needs all entries that the leader has committed. For writes that first compare with the
+    /// stored data.
     Leader,
-    /// The service registry. A starting node rejects reads. Operators can limit these requests.
+    /// The route needs the service registry. A starting node rejects reads. Operators can limit these
+    /// requests.
     Registry,
     /// The route needs no data.
     Nothing,
@@ -141,16 +144,16 @@ pub(super) struct Call<'a> {
     pub(super) request: &'a Request,
     /// The parameters of query and form body, parsed once.
     pub(super) params: Params<'a>,
-    /// The client. [`Identity::Anonymous`] if the area of the route requires no authentication.
+    /// The identity of the client. [`Identity::Anonymous`] if the route requires no authentication.
     pub(super) identity: Identity,
     /// How long the request waited for admission.
     pub(super) queue_time: Duration,
-    /// See [`crate::service::Caller::authorization`].
+    /// The authorization that is passed to the service layer as [`crate::service::Caller::authorization`].
     pub(super) authorization: Option<Authorization>,
 }
 
 impl Call<'_> {
-    /// The response to a query, in the format of the route.
+    /// Responds with a value, in the format of the route.
     pub(super) fn reply(&self, value: impl Serialize) -> Result<HandlerOutput> {
         Ok(HandlerOutput::Ready(self.route.dialect.reply(value)))
     }
@@ -187,12 +190,12 @@ impl Call<'_> {
         )
     }
 
-    /// The response to a successful change, in the format of the route.
+    /// The response to a successful write, in the format of the route.
     pub(super) fn reply_success(&self, value: impl Serialize) -> Result<HandlerOutput> {
         Ok(HandlerOutput::Ready(self.route.dialect.success_reply(value)))
     }
 
-    /// Waits for a change and then responds like [`Call::reply_success`].
+    /// Waits for a write to complete and then responds like [`Call::reply_success`].
     pub(super) fn await_and_reply_success(
         &self,
         change: impl Future<Output = Result<()>> + Send + 'static,
@@ -205,7 +208,8 @@ impl Call<'_> {
         }))
     }
 
-    /// True for a web console route. Some of them return an empty response where other tools get an error.
+    /// True for a web console route. Some console routes return an empty response where the admin API returns
+    /// an error.
     pub(super) fn is_for_console(&self) -> bool {
         self.route.path.starts_with("/v3/console/")
     }

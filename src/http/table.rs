@@ -21,7 +21,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     routes
 });
 
-/// The descriptions of the routes that Nacos does not have.
+/// The OpenAPI descriptions of the routes that Nacos does not have.
 #[cfg(feature = "openapi")]
 pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> {
     [

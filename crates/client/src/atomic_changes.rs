@@ -15,9 +15,10 @@ pub struct ConfigChange<'a> {
     pub group: &'a str,
     /// Data ID of the config.
     pub data_id: &'a str,
-    /// The new version; `None` deletes the config. Its message is ignored in favour of the message of the batch.
+    /// The config version to publish; `None` deletes the config. Its message is ignored in favour of the
+    /// message of the batch.
     pub new: Option<NewConfig<'a>>,
-    /// Precondition on the current version.
+    /// Precondition on the config's current version.
     pub condition: Condition<'a>,
 }
 
@@ -68,8 +69,8 @@ impl<'a> ConfigChange<'a> {
 }
 
 impl Client {
-    /// Applies all changes atomically. Returns `false` if the server does not support this, in which case nothing was
-    /// changed.
+    /// Applies a batch of config changes atomically. Returns `false` if the server does not support atomic
+    /// batches, in which case nothing was changed.
     ///
     /// # Errors
     /// The server rejects the request, in which case nothing was changed, or does not respond.
@@ -101,8 +102,8 @@ impl Client {
     }
 }
 
-/// Whether the server does not support atomic changes: the route allows only other methods, or the cluster still has
-/// nodes of an older version.
+/// Whether the response shows that atomic changes are unsupported: the route allows only other methods, or
+/// the cluster still has nodes of an older version.
 pub(super) fn is_route_unsupported(response: &HttpResponse) -> bool {
     let rejected = [
         StatusCode::NOT_FOUND,

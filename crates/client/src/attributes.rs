@@ -109,8 +109,8 @@ impl Attributes {
         }
     }
 
-    /// Reads the attributes of a version in the history. Nacos and older versions of this server have some of them only in
-    /// `extInfo`, or not at all.
+    /// Reads the attributes of a config history entry. Nacos and older versions of this server have some of
+    /// them only in `extInfo`, or not at all.
     pub(super) fn from_history_row(row: &Value) -> Attributes {
         let more =
             serde_json::from_str::<Value>(&first_field_as_string(row, &["extInfo"])).unwrap_or_default();
@@ -159,8 +159,9 @@ impl Attributes {
         all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
 
-    /// Fills unset attributes from `other`, so that a copy transfers the attributes of its source without deleting the
-    /// description or tags of its target. An empty data key counts as set, because the key belongs to the content.
+    /// Fills unset attributes from `other`, so that copying a config does not delete the description or tags
+    /// of the target config. An empty encrypted data key counts as set, because the key belongs to the
+    /// content.
     #[must_use]
     pub fn with_fallback(self, other: &Attributes) -> Attributes {
         let Attributes {

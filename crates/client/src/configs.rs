@@ -39,7 +39,7 @@ impl Config {
     }
 }
 
-/// Precondition on the current version that must be met for a publish to succeed.
+/// Precondition on a config's current version that must be met for a publish to succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Condition<'a> {
     /// No precondition.
@@ -79,7 +79,7 @@ pub struct NewConfig<'a> {
     pub attributes: &'a Attributes,
     /// Change message, recorded in the history.
     pub message: &'a str,
-    /// Precondition on the current version.
+    /// Precondition on the config's current version.
     pub condition: Condition<'a>,
 }
 
@@ -143,8 +143,8 @@ impl Client {
             }
             params
         };
-        // Attributes that another server accepted may exceed the length limits of a regular publish; `copy` marks them
-        // as copied.
+        // Attributes that another server accepted may exceed the length limits of a regular publish; the
+        // `copy` parameter selects the higher limits for copied configs.
         let params = [with(v3_config_params(key), "configTags"), vec![("copy", "true")]].concat();
         let done = self
             .send_v3_request(ApiRequest {
@@ -197,7 +197,7 @@ impl Client {
         }
     }
 
-    /// Checks that the current version meets the precondition.
+    /// Checks that the config's current version meets the precondition.
     async fn check_precondition(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
         if condition == Condition::Any || condition.is_satisfied_by(self.config(key).await?.as_ref()) {
             return Ok(());

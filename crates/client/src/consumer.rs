@@ -14,7 +14,7 @@ use domain::model::Md5;
 pub enum ConsumedConfig {
     /// The config does not exist.
     Missing,
-    /// This machine receives a gray version, so the stable version is unknown.
+    /// This machine receives a gray version of the config, so the stable version is unknown.
     Gray,
     /// The MD5 of the content and the MD5 that the server reports. They differ if the server decrypted the content.
     Content([Md5; 2]),

@@ -11,7 +11,7 @@ use super::{Client, ClientError, Config, Key, Result, first_field_as_string, pag
 pub struct RemoteGrayVersion {
     /// Name of the gray version.
     pub name: String,
-    /// The rule as JSON: `type`, `version`, `expr` and `priority`.
+    /// The gray rule as JSON: `type`, `version`, `expr` and `priority`.
     pub rule: Value,
     /// Content and attributes of the gray version.
     pub config: Config,
@@ -40,7 +40,7 @@ fn parse_beta_version(row: &Value) -> Option<RemoteGrayVersion> {
 /// A list of users, of roles or of permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessList {
-    /// Names and password hashes.
+    /// User names and password hashes.
     Users,
     /// Roles of users.
     Roles,

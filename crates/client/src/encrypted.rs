@@ -37,7 +37,8 @@ struct ServedConfig {
 }
 
 impl Client {
-    /// The config as stored. If the server decrypted it, fetches its ciphertext and data key.
+    /// Returns the config in its stored form. If the server decrypted it, fetches its ciphertext and data
+    /// key.
     ///
     /// # Errors
     /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
@@ -134,8 +135,8 @@ impl Client {
         }
     }
 
-    /// Opens a connection for one request. It identifies itself as a sync client, so that `follow finish` does not
-    /// count it as an application.
+    /// Opens a gRPC connection for one request. It uses the client version of the registry sync, so that
+    /// `rnacos follow finish` does not count it as an application that has yet to migrate.
     async fn open_grpc_connection(&mut self) -> Result<WatchConnection> {
         if self.transport.http.route().proxy.is_some() {
             let reason = "the server's gRPC port cannot be reached through a proxy";

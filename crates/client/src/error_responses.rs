@@ -23,7 +23,7 @@ pub(super) const NACOS_FORM_BYTES_MAX: usize = 2 << 20;
 pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]) -> ClientError {
     let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     match error {
-        // Escaping triples the size at most.
+        // Percent-encoding at most triples the size of the form.
         ClientError::Refused(reason)
             if reason.ends_with("is not present") && bytes > NACOS_FORM_BYTES_MAX / 3 =>
         {
@@ -46,7 +46,7 @@ pub(super) fn login_failure_reason(response: &HttpResponse) -> String {
     }
 }
 
-/// The error for a response without an API v3 code.
+/// Converts an HTTP error response that has no API v3 result code.
 pub(super) fn error_from_response(response: &HttpResponse) -> ClientError {
     let body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
     let reported = match first_field_as_string(&body, &["message"]) {
@@ -59,7 +59,7 @@ pub(super) fn error_from_response(response: &HttpResponse) -> ClientError {
     error_from_message(response, None, &reported)
 }
 
-/// The error for an API v3 response.
+/// Converts the result code of a failed API v3 request into an error.
 pub(super) fn error_from_v3_code(response: &HttpResponse, code: i64, body: &Value) -> ClientError {
     let part = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
     let reported = match (part("message"), part("data")) {

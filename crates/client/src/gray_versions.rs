@@ -9,7 +9,7 @@ use super::{Attributes, Client, Key, Result};
 /// The clients that receive a gray version.
 #[derive(Clone, Copy, Debug)]
 pub enum GrayReleaseTarget<'a> {
-    /// Clients with these addresses.
+    /// Clients with one of the listed IP addresses.
     Addresses(&'a str),
     /// Clients with this tag.
     Tag(&'a str),

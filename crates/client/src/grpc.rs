@@ -22,7 +22,7 @@ use crate::http::{Route, open_for_http2};
 
 /// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
-/// Response timeout.
+/// Timeout for the response to a unary gRPC request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a message from the server. A notification contains all instances of its service.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
@@ -123,7 +123,7 @@ impl GrpcChannel {
                 .await
                 .map_err(|error| grpc_connection_error(&error))?;
         }
-        Err(grpc_connection_error(&"closed by the server"))
+        Err(grpc_connection_error(&"the stream was closed by the server"))
     }
 }
 

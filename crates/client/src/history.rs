@@ -18,7 +18,7 @@ const HISTORY_PAGE_SIZE: usize = 100;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Version {
-    /// Number of the version in the history.
+    /// ID of the config history entry.
     pub id: String,
     /// Kind of change: `I`, `U` or `D` for inserted, updated or deleted.
     pub operation: String,
@@ -72,7 +72,7 @@ impl Client {
         Ok((items.iter().map(version).collect(), total))
     }
 
-    /// Content and attributes that a change published or, for a deletion, deleted.
+    /// Content and attributes that a config history entry published or, for a deletion, deleted.
     ///
     /// # Errors
     /// The version does not exist or belongs to a gray release, or the server rejects the request or does not respond.
@@ -94,7 +94,8 @@ impl Client {
         current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".to_owned()))
     }
 
-    /// Content and attributes that a change replaced; `None` if the config did not exist before.
+    /// Content and attributes that a config history entry replaced; `None` if the config did not exist
+    /// before.
     ///
     /// # Errors
     /// There is no such change; otherwise as [`Client::history`].
@@ -113,7 +114,7 @@ impl Client {
         )))
     }
 
-    /// Number of the next change, skipping changes to gray versions.
+    /// ID of the next entry in the config's history, skipping changes to gray versions.
     async fn next_version(&mut self, key: Key<'_>, number: u64) -> Result<Option<u64>> {
         let (mut next, mut seen) = (None, 0);
         for page in 1.. {
@@ -133,7 +134,7 @@ impl Client {
         Ok(next)
     }
 
-    /// A row as the server stores it.
+    /// Fetches a config history row as the server stores it.
     async fn history_row(&mut self, key: Key<'_>, number: u64) -> Result<Value> {
         let number = number.to_string();
         let params = [v3_config_params(key), vec![("nid", number.as_str())]].concat();

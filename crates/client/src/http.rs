@@ -49,10 +49,10 @@ pub enum HttpError {
     /// No CA certificates are available to verify the server's certificate.
     #[error("no CA certificates found in the system trust store")]
     NoCaCertificate,
-    /// The caller's address rule forbids the address. Nothing was sent.
+    /// The caller's [`AddressRule`] blocks the server's address. Nothing was sent.
     #[error("{server} resolves to {address}, which is a blocked address")]
     Forbidden {
-        /// The server, as specified by the caller.
+        /// The server address, as specified by the caller.
         server: String,
         /// The address that the name was resolved to.
         address: IpAddr,
@@ -60,7 +60,7 @@ pub enum HttpError {
     /// The connection failed. Nothing was sent.
     #[error("no server answers at {server} ({why})")]
     Unreachable {
-        /// The server, as specified by the caller.
+        /// The server address, as specified by the caller.
         server: String,
         /// The reason why the connection failed.
         why: String,
@@ -68,7 +68,7 @@ pub enum HttpError {
     /// The request was sent, but no response arrived. The server may have executed it.
     #[error("{server}: {why}")]
     NoResponse {
-        /// The server, as specified by the caller.
+        /// The server address, as specified by the caller.
         server: String,
         /// The reason why no response arrived.
         why: String,
@@ -133,7 +133,7 @@ impl fmt::Debug for AddressRule {
     }
 }
 
-/// How to reach a server.
+/// Connection settings for a server: URL, TLS, proxy and limits.
 #[derive(Clone, Debug)]
 pub struct Route {
     /// URL of the server.
@@ -142,14 +142,14 @@ pub struct Route {
     pub tls: Option<Tls>,
     /// Proxy through which the server is reached.
     pub proxy: Option<Url>,
-    /// Allowed addresses.
+    /// Filter for the IP addresses and ports that the client may connect to.
     pub rule: AddressRule,
     /// Timeouts and size limit for each request.
     pub limits: Limits,
 }
 
 impl Route {
-    /// A direct route to a server, with no address restrictions.
+    /// Creates connection settings without a proxy or address restrictions.
     pub fn direct(url: Url) -> Route {
         Route {
             url,
@@ -164,8 +164,8 @@ impl Route {
 /// The status that a proxy returns for invalid credentials.
 const PROXY_LOGIN_REJECTED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
 
-/// Sends requests to one server sequentially over one connection. Clones share only the route, so their requests run
-/// concurrently.
+/// Sends requests to one server sequentially over one connection. Clones share only the connection settings,
+/// so their requests run concurrently.
 #[derive(Debug)]
 pub struct HttpClient {
     route: Arc<Route>,
@@ -196,7 +196,7 @@ impl HttpClient {
         })
     }
 
-    /// The route to the server.
+    /// The settings with which this client connects to its server.
     pub fn route(&self) -> &Route {
         &self.route
     }
@@ -215,7 +215,8 @@ impl HttpClient {
     /// # Errors
     /// No response arrives.
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
-        // Version 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be literal.
+        // rnacos 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be
+        // literal.
         let proxy = self.route.proxy.as_ref();
         let Some(literal) = proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding())
         else {
@@ -288,8 +289,8 @@ impl HttpClient {
         HttpError::NoResponse { server, why }
     }
 
-    /// Adds the route-specific parts: the path prefix, the `Host` header unless the caller set it, and what a proxy
-    /// requires.
+    /// Adds the path prefix, the `Host` header (unless the caller set it) and the proxy-specific parts to a
+    /// request.
     fn prepare_request(&self, request: Request<Bytes>) -> Result<Request<Full<Bytes>>> {
         let url = &self.route.url;
         let (mut head, body) = request.into_parts();

@@ -15,7 +15,8 @@ const NAMESPACE_IDS_MAX: usize = 10_000;
 /// Maximum number of Nacos 3 clients whose services are queried, with one request each.
 const CLIENTS_MAX: usize = 20_000;
 
-/// Up to this number of clients, all are queried even if the counts indicate no other namespace.
+/// With at most this many Nacos clients, each is queried for its services even if the known namespaces
+/// account for all services.
 const FULL_SCAN_CLIENTS_MAX: usize = 500;
 
 /// Namespaces that contain configs or services but were never created.
@@ -23,7 +24,7 @@ const FULL_SCAN_CLIENTS_MAX: usize = 500;
 pub struct ImplicitNamespaces {
     /// IDs of the namespaces.
     pub ids: BTreeSet<String>,
-    /// Reason why the list may be incomplete.
+    /// Reason why the list of namespaces may be incomplete.
     pub incomplete_reason: Option<String>,
 }
 
@@ -95,7 +96,8 @@ impl Client {
         let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
         let (_, total) = self.page_of_configs(("*", "", ""), &page("1", "1")).await?;
         let known: u64 = created.iter().map(|one| one.configs.parse().unwrap_or(0)).sum();
-        // Nacos counts with SQL's LIKE, for which `_` is any character. Such counts may include other namespaces.
+        // Nacos counts configs with SQL's LIKE, for which `_` is any character. Such counts may include other
+        // namespaces.
         if total == known && !created.iter().any(|one| one.id.contains('_')) {
             return Ok(());
         }

@@ -389,7 +389,7 @@ impl ClientError {
     }
 }
 
-/// The value of the first of these fields that exists, as a string; empty if none exists.
+/// The value of the first of the given JSON fields that exists, as a string; empty if none exists.
 fn first_field_as_string(value: &Value, names: &[&str]) -> String {
     let found = names
         .iter()

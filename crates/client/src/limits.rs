@@ -56,7 +56,7 @@ pub struct Limits {
     /// Maximum content size in bytes; `None` if the server does not report it.
     content_bytes: Option<usize>,
     attributes: &'static AttributeLimits,
-    /// Maximum length of a message in characters; `None` if the server ignores messages.
+    /// Maximum length of a change message in characters; `None` if the server ignores change messages.
     message: Option<usize>,
 }
 
@@ -192,7 +192,7 @@ impl Client {
         }
     }
 
-    /// The limits of the server.
+    /// Fetches the server's size limits for published configs.
     ///
     /// # Errors
     /// The server does not respond.
@@ -248,7 +248,7 @@ impl Client {
     }
 }
 
-/// Whether this is a version of rnacos.
+/// Whether a server's version string identifies it as rnacos.
 fn is_rnacos_version(version: &str) -> bool {
     version.starts_with("0.")
 }

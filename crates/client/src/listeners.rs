@@ -19,7 +19,7 @@ pub struct Listeners {
     pub listening: usize,
     /// Number of listeners that have the latest version.
     pub current: usize,
-    /// The clients, or some of them if there are too many.
+    /// The listening clients; truncated if there are too many.
     pub clients: Vec<Listener>,
 }
 

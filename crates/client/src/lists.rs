@@ -14,7 +14,8 @@ use domain::model::{Md5, Md5Hex};
 /// Number of rows per page.
 const CONFIG_LIST_PAGE_SIZE: usize = 500;
 
-/// Maximum size of the compact list of rnacos, in bytes: more than 3,000,000 configs.
+/// Maximum size of the config list that rnacos returns in its compact format, in bytes: more than 3,000,000
+/// configs.
 const COMPACT_LIST_BYTES_MAX: usize = 256 << 20;
 
 /// A config in a list. Lists can have hundreds of thousands of entries, so short strings are stored inline.
@@ -25,7 +26,7 @@ pub struct ListedConfig {
     pub group: SmolStr,
     /// Data ID of the config.
     pub data_id: SmolStr,
-    /// MD5 of its content. `None` if the server does not return it.
+    /// MD5 of the config's content. `None` if the server does not return it.
     #[serde(serialize_with = "write_md5")]
     pub md5: Option<Md5Hex>,
     /// Name of the config type.
@@ -36,7 +37,7 @@ pub struct ListedConfig {
 }
 
 impl ListedConfig {
-    /// The MD5; empty if there is none.
+    /// The MD5 of the config's content; empty if the server did not return it.
     pub fn md5(&self) -> &str {
         self.md5.as_ref().map_or("", Md5Hex::as_str)
     }
@@ -191,7 +192,7 @@ impl Client {
         Ok(sort_and_dedup(found))
     }
 
-    /// The rows of a page, and the number of rows on all pages.
+    /// Fetches one page of the config list. Returns its rows and the total number of configs.
     pub(super) async fn page_of_configs(
         &mut self,
         key: Key<'_>,

@@ -17,7 +17,8 @@ pub enum Product {
 }
 
 impl Product {
-    /// Whether the product stores operator overrides separately from the registration of an instance.
+    /// Whether the product stores instance changes made by operators separately from the registration of an
+    /// instance.
     pub fn has_operator_overrides(self) -> bool {
         matches!(self, Product::Nacos | Product::Own)
     }

@@ -16,7 +16,7 @@ const SERVICES_PER_PAGE: usize = 200;
 const LIST_CONCURRENCY: usize = 8;
 /// Number of instances or subscribers per page.
 const ROWS_PER_PAGE: &str = "500";
-/// Client version prefix that identifies a cluster that syncs with a registry.
+/// Prefix of the client version that an rnacos cluster reports to the remote registry that it syncs with.
 pub(super) const SYNC_CLIENT_VERSION_PREFIX: &str = "rnacos-follow:";
 /// Response code for a heartbeat of an instance that the server does not know.
 const UNKNOWN_INSTANCE_CODE: i64 = 20_404;
@@ -24,9 +24,9 @@ const UNKNOWN_INSTANCE_CODE: i64 = 20_404;
 /// An instance with all its registration data.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FullInstance {
-    /// Group of its service.
+    /// Group of the instance's service.
     pub group: String,
-    /// Name of its service.
+    /// Name of the instance's service.
     pub service: String,
     /// Cluster of the instance.
     pub cluster: String,
@@ -43,7 +43,7 @@ pub struct FullInstance {
     /// Whether the instance is removed when its client disconnects. `None` if the list omits this; see
     /// [`Client::is_ephemeral`].
     pub ephemeral: Option<bool>,
-    /// Whether the instance is registered in another registry that the server syncs with. Only rnacos reports this.
+    /// Whether the instance is mirrored from a remote registry. Only rnacos reports this.
     pub is_copy: bool,
     /// Metadata of the instance.
     pub metadata: BTreeMap<String, String>,
@@ -146,7 +146,8 @@ fn literal_regex(text: &str) -> String {
     escaped.collect()
 }
 
-/// Whether this client version identifies a cluster that syncs with a registry.
+/// Whether this client version belongs to an rnacos cluster that syncs with the server, not to an
+/// application.
 fn is_sync_client_version(version: &str) -> bool {
     version.starts_with(SYNC_CLIENT_VERSION_PREFIX)
 }
@@ -291,7 +292,7 @@ impl Client {
         Ok(found)
     }
 
-    /// Fallback for servers whose service lists do not include instances.
+    /// Fetches the instances of one service, for servers whose service lists do not include instances.
     async fn instances_of_service(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<Value>> {
         let params = [
             ("namespaceId", namespace),
@@ -487,8 +488,8 @@ impl Client {
             ("clusterName", &one.cluster),
             ("ephemeral", "true"),
         ];
-        // With heartbeat data, a server registers an unknown instance as enabled. Without it, r-nacos registers the
-        // instance without metadata.
+        // If the heartbeat describes the instance, a server registers an unknown instance as enabled. Without
+        // that description, r-nacos registers the instance without metadata.
         let data = (one.enabled || product == Product::RNacos).then_some(("beat", beat.as_str()));
         let params = [&params[..], data.as_slice()].concat();
         let response = self

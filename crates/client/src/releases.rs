@@ -1,5 +1,5 @@
-//! Releases: changes that rnacos applies immediately, as a dry run, as a proposal, at a scheduled time or as an
-//! emergency release.
+//! Releases: sets of config changes that rnacos applies immediately, as a dry run, as a proposal, at a
+//! scheduled time or as an emergency release.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ impl ReleaseOptions {
         self.becomes_proposal() || !self.emergency.is_empty()
     }
 
-    /// The same options as a dry run.
+    /// Returns a copy of the options with dry run enabled.
     #[must_use]
     pub fn dry_run(&self) -> ReleaseOptions {
         ReleaseOptions {
@@ -49,7 +49,7 @@ impl ReleaseOptions {
         fields.map(|(name, value)| (name, text(value))).collect()
     }
 
-    /// The fields that differ from the server's defaults.
+    /// The release options that differ from the server's defaults.
     fn non_default_fields(&self, reason: &str) -> Vec<(&'static str, Value)> {
         let all = [
             ("reason", json!(reason)),
@@ -72,30 +72,30 @@ pub struct ReleaseResult {
     pub is_dry_run: bool,
     /// ID of the release, if it has taken effect. Clusters below feature level 4 return none.
     pub release: Option<u64>,
-    /// Number of the proposal that was created for the release.
+    /// ID of the proposal that was created for the release.
     #[serde(alias = "id")]
     pub proposal: Option<u64>,
-    /// Numbers of additional proposals. Each prompt and skill needs its own proposal.
+    /// IDs of additional proposals. Each prompt and skill needs its own proposal.
     pub more_proposals: Vec<u64>,
-    /// Non-fatal syntax errors, and problems that block the proposal.
+    /// Warnings about config syntax errors, and about problems that prevent publishing the proposal.
     pub warnings: Vec<String>,
 }
 
-/// The result of an undo.
+/// The result of reverting releases.
 #[derive(Clone, Debug, Deserialize)]
 pub struct UndoResult {
     /// IDs of the reverted releases.
     pub undoes: Vec<u64>,
-    /// The versions that the reverted releases changed.
+    /// The config versions that the reverted releases changed.
     pub changes: Vec<RevertedVersion>,
-    /// Number of steps in which clients receive the changes.
+    /// Number of Raft log entries that the revert takes. With more than one, it is not atomic.
     pub entries: usize,
     /// The new release that reverts the releases in `undoes`.
     #[serde(flatten)]
     pub released: ReleaseResult,
 }
 
-/// A config version affected by an undo.
+/// A config version affected by reverting a release.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RevertedVersion {
@@ -107,7 +107,8 @@ pub struct RevertedVersion {
     pub data_id: String,
     /// Name of the gray version; empty for the stable version.
     pub gray_name: String,
-    /// `create`, `change`, `remove`, `keep` if the version was changed since, or `final` if it cannot be restored.
+    /// What the revert does to the version: `create`, `change`, `remove`, `keep` (it was changed after the
+    /// release) or `final` (it cannot be restored).
     pub action: String,
 }
 
@@ -116,13 +117,13 @@ pub struct RevertedVersion {
 pub enum UndoTarget<'a> {
     /// The releases with these IDs.
     Ids(&'a [u64]),
-    /// The latest release with this reason.
+    /// The latest release whose `reason` (change message) equals this string.
     Reason(&'a str),
 }
 
 impl Client {
-    /// Applies all changes atomically. `None` if the server does not support releases, in which case nothing was
-    /// changed.
+    /// Applies config changes atomically as one release. `None` if the server does not support releases, in
+    /// which case nothing was changed.
     ///
     /// # Errors
     /// The server rejects the request, in which case nothing was changed, or does not respond.
@@ -141,7 +142,7 @@ impl Client {
         let body = release_request_body("changes", changes.collect(), reason, route);
         let mut response = self.post_release(release_route_path(route), &body).await?;
         if response.is_none() && route.becomes_proposal() && !route.is_dry_run {
-            // Version 0.3 accepts proposals in the same format.
+            // Fall back to the proposal route of rnacos 0.3, which accepts the same request body.
             response = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
         response.map(parse_release_response).transpose()
@@ -189,7 +190,8 @@ impl Client {
     }
 }
 
-/// The console path requires a login, even on a server whose admin API is open.
+/// Selects the console or admin route for releases. The console route requires a login even if the admin API
+/// is open.
 fn release_route_path(route: &ReleaseOptions) -> &'static str {
     match route.needs_login() {
         true => "/v3/console/rnacos/releases",

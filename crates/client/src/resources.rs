@@ -1,4 +1,4 @@
-//! Prompts and skills, through the routes of Nacos 3.2.
+//! Reads and writes AI prompts and skills through the Nacos 3.2 API.
 
 use std::collections::BTreeMap;
 
@@ -120,7 +120,7 @@ impl Client {
                 state: match row["status"].as_str() {
                     Some("online") => State::Online,
                     Some("offline") => State::Offline,
-                    // Includes versions under review, which clients do not receive either.
+                    // Versions under review count as drafts, because clients receive neither.
                     _ => State::Draft,
                 },
                 labels: labels.map(|(label, _)| label.clone()).collect(),
@@ -139,7 +139,7 @@ impl Client {
         Ok(versions)
     }
 
-    /// The content of a version, as rnacos stores it.
+    /// The content of a prompt or skill version, as rnacos stores it.
     ///
     /// # Errors
     /// The version does not exist, or the server rejects the request or does not respond.
@@ -214,7 +214,7 @@ impl Client {
         self.change_resource(copy, verb, "/draft", &params).await
     }
 
-    /// Sends a request that changes the prompt or skill of a version. `end` is the suffix of the route's path.
+    /// Sends a request that updates a prompt or skill. `end` is the suffix of the route's path.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.

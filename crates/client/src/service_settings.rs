@@ -1,4 +1,4 @@
-//! Operator settings of a service and its clusters.
+//! Settings of a service and its clusters, such as the protection threshold and health checks.
 
 use std::collections::BTreeMap;
 
@@ -100,7 +100,8 @@ impl ServiceSettings {
 }
 
 impl ClusterSettings {
-    /// The checker in the form of [`ClusterSettings::checker`]: with all fields of its type, sorted by name.
+    /// Normalizes a health checker to the form of [`ClusterSettings::checker`]: with all fields of its type,
+    /// sorted by name.
     pub fn normalize_checker(checker: &Value) -> String {
         let mut fields = BTreeMap::new();
         let kind = first_field_as_string(checker, &["type"]).to_ascii_uppercase();
@@ -118,7 +119,7 @@ impl ClusterSettings {
         json!(fields).to_string()
     }
 
-    /// `TCP`, `HTTP`, `MYSQL` or `NONE`.
+    /// The health check type: `TCP`, `HTTP`, `MYSQL` or `NONE`.
     pub fn checker_type(&self) -> String {
         first_field_as_string(
             &serde_json::from_str(&self.checker).unwrap_or_default(),
@@ -127,7 +128,7 @@ impl ClusterSettings {
     }
 
     fn from_api_json(row: &Value) -> ClusterSettings {
-        // Nacos 1 returns both fields, with the value in the first.
+        // Nacos 1 returns two fields for the health check port, with the value in the first.
         let port = first_field_as_string(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
         ClusterSettings {
             checker: ClusterSettings::normalize_checker(&row["healthChecker"]),
@@ -178,7 +179,7 @@ impl Client {
         match found {
             Ok(found) => Ok(Some(ServiceSettings::from_api_json(&found))),
             Err(ClientError::NotFound(_)) => Ok(None),
-            // Nacos 1 responds with status 500.
+            // Nacos 1 reports an unknown service with status 500.
             Err(ClientError::Refused(reason)) if reason.ends_with("is not found!") => Ok(None),
             Err(error) => Err(error),
         }

@@ -23,7 +23,7 @@ pub struct Service {
     pub group: String,
     /// Name of the service.
     pub name: String,
-    /// Number of its instances.
+    /// Number of instances of the service.
     pub instances: String,
     /// Number of healthy instances.
     pub healthy: String,
@@ -58,8 +58,7 @@ pub struct Instance {
     pub ephemeral: String,
     /// Metadata of the instance.
     pub metadata: Value,
-    /// Address of the remote registry where the instance is registered, if it is a synced copy. Only rnacos reports
-    /// this.
+    /// Address of the remote registry from which the instance is mirrored, if any. Only rnacos reports this.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub site: String,
 }
@@ -309,7 +308,7 @@ impl Client {
                 first_field_as_string(row, &["port"]),
             ),
             is_enabled: is(row, "enabled"),
-            // Version 0.3 does not report this field.
+            // rnacos 0.3 does not report this field.
             is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),

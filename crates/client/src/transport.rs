@@ -148,7 +148,7 @@ impl Transport {
         )
     }
 
-    /// Like [`Transport::new`], using a route with a proxy, an address rule or custom limits.
+    /// Like [`Transport::new`], with a proxy, an address filter or custom limits.
     ///
     /// # Errors
     /// A TLS file is unreadable or invalid.
@@ -211,7 +211,7 @@ impl Transport {
     /// Sends a request with a body of this content type and reads the complete response.
     ///
     /// # Errors
-    /// As `Transport::send_api_request`.
+    /// The same as `Transport::send_api_request`.
     pub(super) async fn request_with_body(
         &mut self,
         path: &str,
@@ -254,7 +254,7 @@ impl Transport {
     /// Sends a request and returns the body as a stream. An error response is read completely.
     ///
     /// # Errors
-    /// As `Transport::send_api_request`.
+    /// The same as `Transport::send_api_request`.
     pub async fn stream(
         &mut self,
         path: &str,

@@ -26,9 +26,9 @@ use tokio::task::JoinSet;
 use super::grpc::GrpcChannel;
 use super::{Client, ClientError, Instance, Key, Result, grpc_connection_error};
 
-/// Client version that commands send to the server.
+/// Client version that CLI commands send to the server.
 const CLI_CLIENT_VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
-/// Client version of a cluster that syncs with the server.
+/// Client version that an rnacos cluster reports to the remote registry that it syncs with.
 pub const SYNC_CLIENT_VERSION: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"));
 /// Timeout for the server to register the connection after the setup request.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -144,7 +144,8 @@ impl Client {
                 ended = checker.channel.clone().run_stream(waiting, &received) => ended,
                 ended = checker.run_health_checks() => ended,
             };
-            // If the receiver is gone, the reason is not needed.
+            // A send error means that the receiver was dropped and no longer needs the reason why the stream
+            // ended.
             drop(received.send(Err(ended)).await);
         });
         let mut listening = WatchConnection {
@@ -274,7 +275,8 @@ impl WatchConnection {
 }
 
 impl RequestSender {
-    /// Listens to configs; see [`WatchConnection::watch_config`]. Returns those that already differ.
+    /// Listens to configs; see [`WatchConnection::watch_config`]. Returns the configs whose MD5 already
+    /// differs on the server.
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
@@ -303,7 +305,7 @@ impl RequestSender {
         Ok(changed.collect())
     }
 
-    /// See [`WatchConnection::watch_service`].
+    /// Subscribes to a service, like [`WatchConnection::watch_service`].
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.

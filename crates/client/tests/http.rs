@@ -387,7 +387,7 @@ fn only_nacos_urls_default_to_port_8848() {
 }
 
 #[test]
-fn hosts_and_prefixes_stay_as_written() {
+fn url_parsing_preserves_host_and_path_prefix() {
     for (text, parsed) in [
         ("localhost:1", "http://localhost:1"),
         ("HTTPS://Nacos_1.test/", "https://Nacos_1.test:443"),

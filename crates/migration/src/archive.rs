@@ -1,4 +1,4 @@
-//! Zip files of configs from the console of Nacos, r-nacos or rnacos.
+//! Reads config zip files exported by the console of Nacos, r-nacos or rnacos.
 
 use std::fs::File;
 use std::path::Path;
@@ -15,7 +15,7 @@ use client::{Attributes, is_cipher_data_id};
 /// Maximum size of a config. The server enforces and reports a lower limit.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
-/// Suffix of the error message for a metadata list without configs.
+/// Suffix of the error message for an archive whose metadata file lists no configs.
 const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
@@ -28,7 +28,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
     let no_config = |name: &str| {
         SkippedItem::skip_event(
             format!("file {name}"),
-            "not listed as a config in the archive's metadata",
+            "the file is not listed as a config in the archive's metadata",
         )
     };
     let mut archive = match Archive::open(Box::new(file)) {
@@ -36,7 +36,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         // An export that matched no configs is not an error.
         Err(ArchiveError::Empty { unrecognized }) => {
             // An archive that contains only unrecognized files is an error.
-            let reason = "not in a group directory, or not listed in the archive's metadata";
+            let reason = "the file is not in a group directory, or not listed in the archive's metadata";
             let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), reason));
             return unrecognized.iter().try_for_each(failed);
         }
@@ -91,7 +91,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
     let lost = |name| {
         SkippedItem::failure_event(
             format!("file {name}"),
-            "listed in the metadata but missing from the archive",
+            "the config is listed in the metadata but missing from the archive",
         )
     };
     missing.iter().try_for_each(|name| each(lost(name)))
@@ -102,7 +102,8 @@ pub fn is_utf16(text: &str) -> bool {
     text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
-/// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
+/// The config attributes stored in the archive. A type that can be inferred from the Data ID may have been
+/// guessed rather than set.
 fn archived_attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == infer_config_type_name(&about.data_id) {

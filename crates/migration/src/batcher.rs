@@ -1,4 +1,4 @@
-//! Filters the items that a source yields and groups them into batches for writing to rnacos.
+//! Filters the items that an import source yields and groups them into batches for writing to rnacos.
 
 use std::collections::BTreeSet;
 
@@ -77,7 +77,7 @@ impl ImportFilter {
     }
 }
 
-/// Items that are written together, and their names for the report.
+/// Items that are imported with one request, and their names for the import report.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Batch {
     /// The items to write with one request.
@@ -85,14 +85,14 @@ pub struct Batch {
     labels: Vec<String>,
 }
 
-/// Collects the items of a source into batches.
+/// Collects the items of an import source into batches.
 #[derive(Debug, Default)]
 pub struct ImportBatcher {
     /// Results of the import so far.
     pub report: Report,
-    /// Number of items received from the source.
+    /// Number of items received from the import source.
     pub received: usize,
-    /// Number of configs that the source has announced.
+    /// Number of configs that the import source expects to yield.
     pub expected: usize,
     filter: ImportFilter,
     /// Namespaces received from the source.
@@ -166,7 +166,7 @@ impl ImportBatcher {
                 is_failure: true,
             });
         }
-        // Nacos shows the configs of an implicit namespace only to users who know its ID.
+        // Nacos shows the configs of a namespace that was never created only to users who know its ID.
         let undeclared = self
             .used_namespaces
             .difference(&self.declared_namespaces)
@@ -220,7 +220,7 @@ impl ImportBatcher {
             ITEMS_MAX
         };
         let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
-        // Servers before 0.4 reject the entire batch if it contains a prompt or a skill.
+        // rnacos servers before 0.4 reject the entire batch if it contains a prompt or a skill.
         let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
         let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
@@ -235,7 +235,7 @@ impl ImportBatcher {
 }
 
 impl Batch {
-    /// The items, and their names for [`ImportBatcher::record_results`].
+    /// Splits the batch into its items and their names, for [`ImportBatcher::record_results`].
     pub fn into_parts(self) -> (Vec<Item>, Vec<String>) {
         (self.items, self.labels)
     }
@@ -322,7 +322,7 @@ mod tests {
             assert!(intake.push_event(found).is_none());
         }
         let (items, labels) = intake.flush_remaining().pop().expect("a batch").into_parts();
-        // The source did not declare the namespace.
+        // The namespace is imported although the source did not list it.
         assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
         intake.record_results(labels, items.iter().map(|_| Outcome::Created.into()).collect());
         assert_eq!(intake.report.count(Outcome::Created), 2);

@@ -9,7 +9,7 @@ use client::{Attributes, ClusterSettings, Key, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
 use domain::model::address;
 
-/// An item stored in a registry.
+/// One unit of data to import or export, such as a config, a user or an instance.
 ///
 /// The default namespace has an empty ID here, and is displayed as `public`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -71,7 +71,7 @@ pub struct Name {
 }
 
 impl Name {
-    /// Creates a name. `public` means the default namespace.
+    /// Creates a config or service name. `public` means the default namespace.
     pub fn new(namespace: &str, group: &str, name: &str) -> Name {
         Name {
             namespace: default_as_empty(namespace).to_owned(),
@@ -85,7 +85,7 @@ impl Name {
         default_as_public(&self.namespace)
     }
 
-    /// The name as a request key.
+    /// Namespace, group and name as the tuple that client requests take.
     pub fn key(&self) -> Key<'_> {
         (self.public_namespace(), &self.group, &self.name)
     }
@@ -126,13 +126,14 @@ pub struct Config {
     /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<PastChange>,
-    /// Whether the source reports that the config has no beta version. If so, a previously imported beta version has
-    /// been stopped.
+    /// Whether the import source reports that the config has no beta version. If so, a previously imported
+    /// beta version has been stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_beta: bool,
 }
 
-/// Whether this is the message that an import from a server or a database writes into the history.
+/// Whether this is the change message that an import from a server or a database writes into the config
+/// history.
 pub fn is_import_message(message: &str) -> bool {
     let source = message.strip_prefix("from ");
     source.is_some_and(|source| source.contains('/') && !source.contains(' '))
@@ -142,7 +143,8 @@ pub fn is_import_message(message: &str) -> bool {
 pub const HISTORY_BYTES_MAX: usize = 11 << 20;
 
 impl Config {
-    /// Drops the oldest changes that exceed [`HISTORY_BYTES_MAX`] or the count `max`. Returns the number dropped.
+    /// Drops the oldest history entries that exceed [`HISTORY_BYTES_MAX`] or the count `max`. Returns the
+    /// number dropped.
     pub fn limit_history(&mut self, max: usize) -> usize {
         let mut left = HISTORY_BYTES_MAX.saturating_sub(self.content.len());
         let newest = self.history.iter().rev().take(max);
@@ -180,7 +182,7 @@ pub struct GrayVersionItem {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
-    /// `beta`, `tag` or another kind.
+    /// Type of the gray rule, such as `beta` or `tag`.
     #[serde(rename = "type")]
     pub kind: String,
     /// Version of the rule's format.
@@ -194,7 +196,7 @@ pub struct Rule {
     pub priority: i32,
 }
 
-/// An earlier change of a config.
+/// An entry in the history of a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -203,7 +205,7 @@ pub struct PastChange {
     pub operation: Operation,
     /// The content before an update, and the inserted or deleted content otherwise.
     pub content: String,
-    /// Attributes of that version.
+    /// Attributes of the config version in `content`.
     #[serde(default)]
     pub attributes: Attributes,
     /// Time of the change, as Unix time in milliseconds.
@@ -216,7 +218,7 @@ pub struct PastChange {
     pub ip: String,
 }
 
-/// Kind of a change.
+/// Kind of config change in a history entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -275,7 +277,7 @@ pub struct Permission {
     pub action: String,
 }
 
-/// Operator settings of a service.
+/// Settings of a service to import or export.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -283,7 +285,7 @@ pub struct Service {
     /// Namespace, group and name.
     #[serde(flatten)]
     pub name: Name,
-    /// Whether its instances are ephemeral.
+    /// Whether the service's instances are ephemeral.
     #[serde(default)]
     pub ephemeral: bool,
     /// Ratio of healthy instances at or below which all are reported as healthy.
@@ -341,7 +343,7 @@ pub struct Instance {
 }
 
 impl Item {
-    /// Kind and name, for display.
+    /// The item's kind and name, as shown in the import report.
     pub fn label(&self) -> String {
         match self {
             Item::Namespace(it) => format!("namespace {}", it.id),
@@ -361,16 +363,17 @@ impl Item {
     }
 }
 
-/// An event that a source yields.
+/// An event that an import source yields.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SourceEvent {
     /// An item that can be imported.
     Item(Item),
     /// An item that cannot be imported.
     Skipped(SkippedItem),
-    /// The number of configs that follow, unless configs are created or deleted in the meantime.
+    /// The number of configs that the source is about to yield, unless configs are created or deleted in the
+    /// meantime.
     Configs(usize),
-    /// A notice to read before migrating, with the name of the affected item.
+    /// A migration warning for the operator, with the name of the affected item.
     Notice(Topic, Option<String>),
 }
 
@@ -383,7 +386,7 @@ pub struct SkippedItem {
     pub what: String,
     /// Reason why the item is not imported.
     pub why: String,
-    /// Whether the source offers the item but reading it failed.
+    /// Whether the item was skipped because reading it from the source failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure: bool,
 }

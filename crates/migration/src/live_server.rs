@@ -26,7 +26,7 @@ pub enum SourceProduct {
     RNacos,
 }
 
-/// Reads all selected data that the API exposes.
+/// Reads the data selected for import from a running server, as far as its API exposes it.
 ///
 /// # Errors
 /// The server rejects the request or does not respond.
@@ -109,8 +109,8 @@ impl ServerReader<'_> {
             .await
     }
 
-    /// Emits the selected namespaces that were explicitly created. Returns their IDs and those of the implicit
-    /// namespaces in use.
+    /// Emits the selected namespaces that were explicitly created. Returns their IDs and the IDs of
+    /// namespaces that are in use but were never created.
     async fn read_namespaces(&mut self, wanted: &ImportFilter) -> Result<Vec<String>> {
         let mut created = self.client.namespaces_with_descriptions().await?;
         // r-nacos lists every namespace that is in use.
@@ -226,7 +226,8 @@ impl ServerReader<'_> {
                     let reason = match self.kind {
                         SourceProduct::Nacos => error.to_string(),
                         SourceProduct::RNacos => {
-                            "not available through the source's API; use a transfer file".to_owned()
+                            "the r-nacos API does not provide this data; import a file exported from the \
+                             r-nacos console".to_owned()
                         }
                     };
                     self.emit(SkippedItem::skip_event(what, reason)).await?;
@@ -251,7 +252,7 @@ impl ServerReader<'_> {
         Ok(())
     }
 
-    /// Emits the notices that result from the server's settings.
+    /// Emits migration warnings about the source server's authentication and database.
     async fn emit_setting_notices(&self, about: &ServerInfo) -> Result<()> {
         if about.auth_enabled || (about.major_minor_version().0 == 1 && self.client.requires_login().await?) {
             self.emit(SourceEvent::Notice(Topic::Logins, None)).await?;
@@ -276,16 +277,18 @@ impl ServerReader<'_> {
         }
         let left = match self.kind {
             SourceProduct::Nacos if self.is_rnacos => {
-                &[("config history", "cannot be imported through the API")][..]
+                &[("config history", "the history cannot be imported through the API")][..]
             }
             SourceProduct::Nacos if may_have_mysql(about) => &[
                 (
                     "config history",
-                    "not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it",
+                    "this data is not listed by the Nacos API; use `rnacos import mysql`, unless you have \
+                     already run it",
                 ),
                 (
                     UNLISTED_GRAY_VERSIONS,
-                    "not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it",
+                    "this data is not listed by the Nacos API; use `rnacos import mysql`, unless you have \
+                     already run it",
                 ),
             ][..],
             SourceProduct::Nacos => &[
@@ -293,20 +296,23 @@ impl ServerReader<'_> {
                     "config history",
                     "the source's API returns only one version per request",
                 ),
-                (UNLISTED_GRAY_VERSIONS, "not listed by the source's API"),
+                (UNLISTED_GRAY_VERSIONS, "these gray versions are not listed by the source's API"),
             ][..],
             SourceProduct::RNacos => &[
                 (
                     "config history",
-                    "not available through the source's API; use a transfer file",
+                    "the r-nacos API does not provide this data; import a file exported from the r-nacos \
+                     console",
                 ),
                 (
                     "config descriptions",
-                    "not available through the source's API; use a transfer file",
+                    "the r-nacos API does not provide this data; import a file exported from the r-nacos \
+                     console",
                 ),
                 (
                     "disabled instances",
-                    "not listed by the source's API; use a transfer file",
+                    "the r-nacos API does not list these instances; import a file exported from the \
+                     r-nacos console",
                 ),
             ],
         };
@@ -317,7 +323,7 @@ impl ServerReader<'_> {
             let what = "config attributes `use`, `effect` and `schema`";
             self.emit(SkippedItem::skip_event(
                 what,
-                "not available through the source's API",
+                "these attributes are not available through the source's API",
             ))
             .await?;
         }
@@ -330,7 +336,7 @@ fn may_have_mysql(about: &ServerInfo) -> bool {
     ["", "mysql", "mariadb"].contains(&about.database.as_str())
 }
 
-/// Converts a row of a list of users, roles or permissions.
+/// Converts a row of a list of users, roles or permissions into an item to import.
 fn account_event(list: AccessList, row: &Value) -> SourceEvent {
     let text = |name: &str| {
         row.get(name)

@@ -35,8 +35,9 @@ pub struct DatabaseCredentials {
     pub password: String,
 }
 
-/// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The credentials override those in the URL.
-/// Without a time zone, that of the database server is used. Times after `now_ms` produce a notice.
+/// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The credentials override those in
+/// the URL. Without a time zone, that of the database server is used. History timestamps after `now_ms`
+/// produce a time zone warning.
 ///
 /// # Errors
 /// The database does not respond, rejects the credentials, or is not a Nacos database.
@@ -99,7 +100,7 @@ impl DatabaseReader<'_> {
             .map_err(|_| SourceError::Stopped)
     }
 
-    /// All rows of a table; `None` if this version has no such table.
+    /// All rows of a table; `None` if this Nacos version has no such table.
     async fn read_table(&mut self, name: &str) -> Result<Option<Vec<Row>>> {
         match self.connection.query(format!("SELECT * FROM {name}")).await {
             Ok(rows) => Ok(Some(rows)),

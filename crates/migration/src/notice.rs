@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of names in a notice.
+/// Maximum number of affected items that a migration notice lists by name.
 const NAMES_MAX: usize = 1_000;
 
 /// A behaviour that differs after the migration, or a limitation of the import.
@@ -12,13 +12,13 @@ const NAMES_MAX: usize = 1_000;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum Topic {
-    /// The source requires applications to authenticate.
+    /// The source server requires applications to authenticate.
     Logins,
-    /// The source checks the health of a service's persistent instances.
+    /// The source server checks the health of a service's persistent instances.
     HealthChecks,
-    /// The source uses HTTP health checks.
+    /// The source server uses HTTP health checks.
     HttpChecks,
-    /// The source uses MySQL health checks.
+    /// The source server uses MySQL health checks.
     MysqlChecks,
     /// A service has a selector.
     Selectors,
@@ -32,18 +32,18 @@ pub enum Topic {
     Decrypted,
     /// Applications use a namespace that was never created.
     Uncreated,
-    /// The source does not report all implicit namespaces.
+    /// The source server does not report all namespaces that are in use but were never created.
     UntoldNamespaces,
-    /// The source has a MySQL database, or does not report its database type.
+    /// The source server has a MySQL database, or does not report its database type.
     Database,
-    /// The source has a database that no command can read.
+    /// The source server uses a database other than MySQL, which rnacos cannot import.
     OtherDatabase,
-    /// The history in the database has times in the future.
+    /// The config history in the source database has timestamps in the future.
     TimeZone,
 }
 
 impl Topic {
-    /// Explanation and recommended action.
+    /// The text of the migration notice: an explanation and the recommended action.
     pub fn explanation(self) -> &'static str {
         match self {
             Topic::Logins => {
@@ -112,7 +112,7 @@ impl Topic {
 pub struct Notice {
     /// The subject of the notice.
     pub topic: Topic,
-    /// See [`Topic::explanation`].
+    /// Explanation and recommended action, from [`Topic::explanation`].
     pub text: &'static str,
     /// Number of affected configs, services or namespaces.
     pub count: usize,
@@ -120,12 +120,12 @@ pub struct Notice {
     pub names: Vec<String>,
 }
 
-/// The notices of an import.
+/// The migration warnings collected during an import.
 #[derive(Clone, Debug, Default)]
 pub struct Notices(BTreeMap<Topic, Notice>);
 
 impl Notices {
-    /// Adds a topic, with the name of an affected item.
+    /// Records a migration notice, with the name of an affected item.
     pub fn add(&mut self, topic: Topic, name: Option<String>) {
         let notice = self.0.entry(topic).or_insert_with(|| Notice {
             topic,
@@ -139,7 +139,8 @@ impl Notices {
         }
     }
 
-    /// Removes the topics for which the settings of the target need no change.
+    /// Removes the notices that do not apply, because the target cluster already has the recommended
+    /// settings.
     pub fn remove(&mut self, topics: &[Topic]) {
         self.0.retain(|topic, _| !topics.contains(topic));
     }

@@ -1,4 +1,4 @@
-//! r-nacos formats: the transfer file, the SQLite file and the data directory.
+//! r-nacos formats: the export file, the SQLite file and the data directory.
 //!
 //! All contain records that consist of a table name, a key and a value. [`RecordConverter`] converts them into items.
 

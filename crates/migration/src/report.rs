@@ -21,9 +21,9 @@ pub enum Outcome {
     Created,
     /// The item replaced an existing one.
     Changed,
-    /// The target already has an identical item.
+    /// The target server already has an identical item.
     Equal,
-    /// The target has a different item, which was left unchanged.
+    /// The target server has a different version of the item, which was left unchanged.
     Kept,
     /// The item cannot be stored.
     Refused,
@@ -49,7 +49,8 @@ pub struct ItemImportResult {
     /// The reason for the outcome, or a description of the differences.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// Whether the target has a newer change than the source, in which case the difference is not a failure.
+    /// Whether the item was changed more recently in the import target than in the source, in which case the
+    /// difference is not a failure.
     #[serde(default, rename = "isNewer", skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
 }
@@ -72,11 +73,11 @@ impl From<Outcome> for ItemImportResult {
     }
 }
 
-/// The counts of an import and the names of its items.
+/// The result of an import: item counts and names per outcome.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Maximum number of names listed per outcome and for skipped items; `None` lists all. With a maximum, equal items
-    /// are only counted, unless they have a remark.
+    /// Maximum number of names listed per outcome and for skipped items; `None` lists all. With a maximum,
+    /// unchanged items are only counted, unless their result has a reason.
     names_max: Option<usize>,
     /// Per outcome, the total number of items and the number listed in `items`.
     counts: BTreeMap<Outcome, (usize, usize)>,
@@ -85,13 +86,13 @@ pub struct Report {
     skipped_count: usize,
     /// Whether any part of the source could not be read.
     has_failures: bool,
-    /// Items that exist only in the target.
+    /// Items that exist only in the import target.
     target_only: Vec<SkippedItem>,
-    /// Notices to read before migrating applications.
+    /// Warnings that the operator should read before migrating applications.
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<Name, String>,
-    /// Labels of the items that have a newer change in the target.
+    /// Labels of the items that were changed more recently in the import target than in the source.
     newer_in_target: BTreeSet<String>,
     /// The reason why the import was aborted.
     pub abort_reason: Option<String>,
@@ -129,7 +130,7 @@ struct ReportDetailsJson<'a> {
     differing: Option<&'a [String]>,
 }
 
-/// An item with its outcome.
+/// An item in the import report, with its outcome.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct ReportedItemJson<'a> {
@@ -147,7 +148,7 @@ impl Report {
         }
     }
 
-    /// Adds an item with its result.
+    /// Records the import result of an item.
     pub fn add(&mut self, item: String, imported: ItemImportResult) {
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
@@ -170,7 +171,7 @@ impl Report {
         }
     }
 
-    /// Adds an item that exists only in the target.
+    /// Adds an item that exists only in the import target.
     pub fn add_target_only_item(&mut self, what: String, reason: &str) {
         if self.names_max.is_none_or(|max| self.target_only.len() < max) {
             self.target_only.push(SkippedItem {
@@ -188,17 +189,17 @@ impl Report {
         for name in of_target {
             let what = format!("config {name}");
             if !self.md5s.contains_key(&name) && !unread.contains(&what) {
-                self.add_target_only_item(what, "exists only on this server");
+                self.add_target_only_item(what, "the config exists only on this server");
             }
         }
     }
 
-    /// Items that exist only in the target.
+    /// Items that exist only in the import target.
     pub fn target_only_items(&self) -> &[SkippedItem] {
         &self.target_only
     }
 
-    /// The listed items, with their results.
+    /// The items that the report lists by name, with their import results.
     pub fn items(&self) -> &[(String, ItemImportResult)] {
         &self.items
     }
@@ -231,7 +232,8 @@ impl Report {
             || self.differing.as_ref().is_some_and(|names| !names.is_empty())
     }
 
-    /// Compares the configs with those of the target. `there` returns the MD5 of a config in the target.
+    /// Compares the MD5s of the source's configs with the import target. `there` returns the MD5 of a config
+    /// in the target.
     pub fn compare<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
@@ -250,7 +252,7 @@ impl Report {
         }
     }
 
-    /// Number of configs that have a newer change in the target.
+    /// Number of configs that were changed more recently in the import target than in the source.
     pub fn newer_config_count(&self) -> usize {
         self.newer_in_target
             .iter()
@@ -301,7 +303,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brief_report_counts_all_items_and_lists_some() {
+    fn limited_report_counts_all_items_but_truncates_list() {
         let mut report = Report::with_listing_limit(2);
         for number in 0..5 {
             report.add(format!("config {number}"), Outcome::Created.into());
@@ -331,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn changed_or_missing_target_config_differs() {
+    fn comparison_reports_changed_and_missing_configs() {
         let mut report = Report::default();
         for name in ["same", "other", "none"] {
             report.md5s.insert(Name::new("", "g", name), "1".to_owned());

@@ -1,4 +1,4 @@
-//! Reports the kinds of data that a copy operation (such as import or export) skips, based on the list of stored kinds.
+//! Reports the kinds of data that a copy operation (such as import or export) skips.
 
 use std::collections::BTreeMap;
 
@@ -65,7 +65,7 @@ pub(crate) async fn namespace_counts(
     }
 }
 
-/// The cluster-wide kinds of data that the copy operation skips.
+/// The cluster-wide kinds of data that an import or export skips.
 pub fn skipped_cluster_data(copier: CopyOperation) -> SkippedItem {
     let names: Vec<_> = copier.skipped_cluster_kinds().map(StoredKind::name).collect();
     skipped_item(

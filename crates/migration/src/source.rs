@@ -8,7 +8,7 @@ use tokio::sync::mpsc::Sender;
 use crate::item::SourceEvent;
 use client::ClientError;
 
-/// Reason why a source could not be read completely.
+/// Reason why an import source could not be read completely.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
     /// The file, directory or database has an unexpected format or is corrupt.
@@ -17,7 +17,7 @@ pub enum SourceError {
     /// The server rejected a request or did not respond.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// The receiver stopped the read.
+    /// The consumer of the items cancelled the read.
     #[error("the operation was canceled")]
     Stopped,
 }
@@ -30,7 +30,7 @@ impl SourceError {
     }
 }
 
-/// Result of reading a source.
+/// Result of reading an import source.
 pub type Result<T> = std::result::Result<T, SourceError>;
 
 /// Callback that receives the items of a source one by one. It returns [`SourceError::Stopped`] to stop reading.

@@ -1,5 +1,5 @@
-//! The sync base (the MD5s of each item when source and target were last in sync), as used by import and export. Both
-//! copy from a source to a target, and must not undo changes made only in the target since then.
+//! The last-synced state: the MD5s of each item when source and target were last in sync. Import and export
+//! use it so that they do not undo changes made only in the target since then.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,11 @@ use crate::report::{ItemImportResult, Outcome};
 use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, instance_md5, matching_registries};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 
-/// The route that reads and writes the sync base (the MD5s of each item at the last sync).
+/// The route that reads and writes the last-synced MD5s of configs and instances.
 pub const SYNC_BASE_ROUTE: &str = "/v3/console/rnacos/follow/base";
 
-/// The key of an item in the sync base (the state at the last sync), and its MD5; `None` for kinds that the sync base
-/// does not track.
+/// The key under which the last-synced state of an item is stored, and the item's MD5; `None` for kinds of
+/// items that are not tracked.
 pub fn base_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
     match item {
         Item::Namespace(it) if it.is_implicit => None,
@@ -53,26 +53,26 @@ fn instance_sync_key(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey
     SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
-/// IDs under which an import source may have been recorded in the sync base (the state at the last sync),
-/// such as its database ID. `md5s` are the MD5s of all its configs.
+/// Other registry IDs under which the last-synced state of an import source may be stored, such as the ID of
+/// its database. `md5s` are the MD5s of all its configs.
 pub fn previous_source_ids(base: &[SyncBaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
     })
 }
 
-/// How an item has changed in the target since the last sync.
+/// How an item has changed in the target registry since the last sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drift {
     /// There is no change that copying the item would undo, or the item was never synced.
     None,
-    /// Only the target has changed the item.
+    /// The item was changed only in the target registry.
     Changed,
-    /// The target has deleted the item, and the source has not changed it.
+    /// The item was deleted in the target registry and is unchanged in the source.
     Deleted,
-    /// Both sides have changed the item.
+    /// The item was changed in both the source and the target registry.
     Conflict,
-    /// The target has deleted the item, and the source has changed it.
+    /// The item was deleted in the target registry and changed in the source.
     DeletionConflict,
 }
 
@@ -91,16 +91,17 @@ impl Drift {
         }
     }
 
-    /// The result for an item that must not be written. Without `overwrites`, the difference still fails the command,
-    /// like any other difference.
+    /// The import result for an item that is skipped because it was changed or deleted only in the target.
+    /// Without `overwrites`, a changed item still fails the command, like any other difference.
     pub fn skip_result(self, overwrites: bool) -> Option<ItemImportResult> {
         let (reason, is_newer) = match self {
             Drift::Changed => (
-                "changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it",
+                "the item was changed only in the target since the last sync; use --ignore-base --policy \
+                 overwrite to replace it",
                 overwrites,
             ),
             Drift::Deleted => (
-                "deleted in the target since the last sync; use --ignore-base to recreate it",
+                "the item was deleted in the target since the last sync; use --ignore-base to recreate it",
                 true,
             ),
             Drift::None | Drift::Conflict | Drift::DeletionConflict => return None,
@@ -111,7 +112,7 @@ impl Drift {
         })
     }
 
-    /// Adds a conflict to the result of a write.
+    /// Adds a description of the conflict, if there is one, to an item's import result.
     pub fn annotate(self, done: ItemImportResult) -> ItemImportResult {
         let conflict = match (self, done.outcome) {
             (Drift::Conflict, Outcome::Changed) => {
@@ -131,7 +132,7 @@ impl Drift {
     }
 }
 
-/// An entry of the sync base (the MD5s of an item at the last sync) in requests and responses.
+/// The last-synced MD5s of one item, in requests and responses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -142,7 +143,8 @@ impl Drift {
 pub struct Row {
     #[serde(flatten)]
     key: RowKey,
-    /// MD5s of the remote registry and of this cluster. A request removes the entry if they are absent.
+    /// The item's MD5s in the remote registry and in this cluster. A request removes the entry if they are
+    /// absent.
     md5s: Option<[String; 2]>,
     /// The [`RegistryId`] in hexadecimal digits.
     registry: String,
@@ -166,7 +168,7 @@ enum RowKey {
 }
 
 impl Row {
-    /// A row that stores an entry, or removes it if `agreed` is `None`.
+    /// Creates a row that stores the last-synced MD5s of an item, or removes them if `agreed` is `None`.
     pub fn new(about: &SyncKey, agreed: Option<BaseMd5s>, registry: RegistryId) -> Row {
         let namespace = about.namespace_id().as_str().to_owned();
         let key = match about {
@@ -186,7 +188,7 @@ impl Row {
         }
     }
 
-    /// The key and, unless the row removes it, the entry.
+    /// Parses the item's key and, unless the row is a removal, its last-synced state.
     ///
     /// # Errors
     /// A field is invalid.
@@ -224,7 +226,7 @@ impl Row {
     }
 }
 
-/// Maximum length of each name in a row.
+/// Maximum length of each part of an item's key, in bytes.
 const NAME_BYTES_MAX: usize = 1_024;
 
 #[cfg(test)]
@@ -248,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_round_trip() {
+    fn last_synced_rows_round_trip() {
         let (name, registry) = (Name::new("prod", "g", "名"), RegistryId(u64::MAX));
         let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
         for key in [

@@ -7,9 +7,10 @@ use http::Method;
 
 use crate::item::{Instance, Permission, Role, Service};
 
-/// Number of attempts to update a cluster. In Nacos 1, a new service becomes visible only shortly after the response.
+/// Number of attempts to update the cluster settings of a service. In Nacos 1, a new service becomes visible
+/// only shortly after the response.
 const CLUSTER_UPDATE_ATTEMPTS: u32 = 20;
-/// Delay between attempts to update a cluster.
+/// Delay between attempts to update the cluster settings of a service.
 const CLUSTER_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// Creates a service, or changes its settings. See [`set_clusters`] for those of its clusters.
@@ -43,7 +44,7 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
                      after one has registered";
                 return Err(ClientError::Refused(reason.to_owned()));
             }
-            // Nacos 1 has only one kind of service.
+            // Nacos 1 does not distinguish ephemeral and persistent services.
             Err(ClientError::NotFound(_)) => {}
             done => return done.map(drop),
         }

@@ -98,7 +98,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
         assert_eq!(*found, wanted, "{field} of {key}");
     }
     if carries("history") {
-        // The newest version is the config itself; each older one is stored in the next change.
+        // The newest version is the config itself; each older one is stored in the next history entry.
         let contents = found.history.iter().skip(1).map(|change| change.content.as_str());
         let contents = contents.chain([found.content.as_str()]);
         let md5s: Vec<_> = contents
@@ -161,7 +161,8 @@ fn sample_files_yield_stored_data() {
         }
         let namespace = file["namespaces"][0].as_str().expect("an id");
         check_file(name, file, &expected, &read_sample(dir.path(), name, namespace));
-        // A directory is archived for transfer to another machine.
+        // A data directory must also be readable as the tar archive in which users copy it to another
+        // machine.
         if name.ends_with(".tar.gz") {
             check_file(
                 name,
@@ -257,7 +258,7 @@ fn wrong_file_format_is_reported() {
     assert!(refused(b"PK\x03\x04").contains("rnacos import zip"));
     for other in [&b""[..], b"naco", b"SQLite f", b"a: 1\n"] {
         assert!(
-            refused(other).contains("not an r-nacos transfer file"),
+            refused(other).contains("not an r-nacos export file"),
             "{other:?}"
         );
     }

@@ -10,9 +10,9 @@ requests! { "ai";
     QueryMcpServerRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
-        /// Name of the server.
+        /// Name of the MCP server.
         name: Text<'a> = "mcpName",
-        /// Version of the server; the latest one if it is missing.
+        /// Version of the MCP server; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
     }
 
@@ -20,15 +20,15 @@ requests! { "ai";
     ReleaseMcpServerRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
-        /// Name of the server. The name in the specification takes precedence.
+        /// Name of the MCP server. The name in the specification takes precedence.
         name: Text<'a> = "mcpName",
         /// Specification of the MCP server.
         server: Json<'a> = "serverSpecification",
-        /// Tools of the server.
+        /// Tools of the MCP server.
         tools: Json<'a> = "toolSpecification",
-        /// Resources of the server.
+        /// Resources of the MCP server.
         resources: Json<'a> = "resourceSpecification",
-        /// Address of the server, or the service with its addresses.
+        /// Address of the MCP server, or the Nacos service whose instances are its addresses.
         endpoint: Json<'a> = "endpointSpecification",
         /// Whether the version is only a draft.
         as_draft: bool = "createDraft",
@@ -38,13 +38,13 @@ requests! { "ai";
     McpServerEndpointRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
-        /// Name of the server.
+        /// Name of the MCP server.
         name: Text<'a> = "mcpName",
         /// Host name or IP address.
         address: Text<'a> = "address",
         /// Port of the endpoint.
         port: i32 = "port",
-        /// The version that the address serves; the latest one if it is missing.
+        /// The MCP server version that the endpoint serves; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
         /// `registerEndpoint` or `deregisterEndpoint`.
         kind: Text<'a> = "type",
@@ -58,7 +58,7 @@ requests! { "ai";
         name: Text<'a> = "agentName",
         /// Version of the agent; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
-        /// `URL`, `SERVICE`, or blank for the type that was released.
+        /// Registration type of the agent: `URL`, `SERVICE`, or blank for the type it was released with.
         registration_type: Option<Text<'a>> = "registrationType",
     }
 
@@ -70,7 +70,7 @@ requests! { "ai";
         name: Text<'a> = "agentName",
         /// The A2A agent card to publish.
         card: Json<'a> = "agentCard",
-        /// `URL` or `SERVICE`.
+        /// Registration type of the agent: `URL` or `SERVICE`.
         registration_type: Option<Text<'a>> = "registrationType",
         /// Whether the version becomes the latest one.
         as_latest: bool = "setAsLatest",
@@ -82,7 +82,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the agent.
         name: Text<'a> = "agentName",
-        /// The address with its version.
+        /// The agent's endpoint: its address and the agent version that it serves.
         endpoint: Json<'a> = "endpoint",
         /// `registerEndpoint` or `deregisterEndpoint`.
         kind: Text<'a> = "type",
@@ -94,7 +94,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the agent.
         name: Text<'a> = "agentName",
-        /// A list of addresses of one version.
+        /// The agent's endpoints, which must all serve the same version.
         endpoints: Json<'a> = "endpoints",
     }
 
@@ -106,7 +106,7 @@ requests! { "ai";
         name: Text<'a> = "promptKey",
         /// Version of the prompt.
         version: Option<Text<'a>> = "version",
-        /// A label, used if no version is specified.
+        /// Label that selects a prompt version if no version is specified.
         label: Option<Text<'a>> = "label",
         /// MD5 of the client's current content.
         md5: Option<Text<'a>> = "md5",
@@ -122,7 +122,7 @@ responses! {
 
     /// Response to [`ReleaseMcpServerRequest`].
     ReleaseMcpServerResponse {
-        /// ID of the server.
+        /// ID of the MCP server.
         id: Option<Text<'a>> = "mcpId",
     }
 

@@ -69,7 +69,7 @@ requests! { "config";
 
     /// Watches all configs that match a pattern (3.0). Unary.
     ConfigFuzzyWatchRequest {
-        /// `namespace>>groupPattern>>dataIdPattern`.
+        /// Watched pattern: `namespace>>groupPattern>>dataIdPattern`.
         group_key_pattern: Text<'a> = "groupKeyPattern",
         /// Keys of matching configs that the client already knows: `dataId+group+namespace`.
         received_group_keys: Vec<Text<'a>> = "receivedGroupKeys",
@@ -105,7 +105,7 @@ requests! { "config";
 
     /// Server to client: requests the client's cached state of some configs.
     ClientConfigMetricRequest {
-        /// The requested values.
+        /// Keys of the cached configs that the client must report.
         metrics_keys: Vec<MetricsKey<'a>> = "metricsKeys",
     }
 }
@@ -120,7 +120,7 @@ responses! {
         md5: Option<Text<'a>> = "md5",
         /// Format such as `json` or `text`, not a MIME type. Must be present on success.
         content_type: Option<Text<'a>> = "contentType",
-        /// Key of an encrypted config. For other configs it may be present or absent.
+        /// Data key of an encrypted config. For other configs it may be present or absent.
         encrypted_data_key: Option<Text<'a>> = "encryptedDataKey",
         /// Time of the last change, as Unix time in milliseconds; 0 if the config was not found.
         last_modified: i64 = "lastModified",
@@ -199,9 +199,9 @@ object! {
 }
 
 object! {
-    /// A value that the server requests from a client.
+    /// A cached config value that the server requests from a client.
     MetricsKey {
-        /// `cacheData` or `snapshotData`.
+        /// The client cache to query: `cacheData` or `snapshotData`.
         kind: Text<'a> = "type",
         /// Key of the config: `dataId+group+tenant`.
         key: Text<'a> = "key",

@@ -18,7 +18,7 @@ requests! { "lock";
         lock_key: Text<'a> = "lockKey",
         /// Type of the lock.
         lock_type: Text<'a> = "lockType",
-        /// The waiting owner.
+        /// ID of the owner that is waiting for the lock.
         owner: Text<'a> = "owner",
         /// Type of the notification: `AVAILABLE`.
         notification_type: Text<'a> = "notificationType",
@@ -34,7 +34,7 @@ object! {
         lock_type: Text<'a> = "lockType",
         /// Lease duration, in milliseconds. If negative, the server's default applies.
         expired_time: Option<i64> = "expiredTime",
-        /// The owner. If blank, the connection is the owner.
+        /// ID of the lock's owner. If blank, the connection is the owner.
         owner: Option<Text<'a>> = "owner",
         /// Maximum time that the client waits, in milliseconds. It does not wait if this is 0 or negative.
         wait_time: Option<i64> = "waitTime",

@@ -153,9 +153,11 @@ macro_rules! requests {
         $crate::nacos::message::object! {
             $(#[$meta])*
             $name ["module": $module] {
-                /// Chosen by the sender and echoed in the response. A push needs one to be acknowledged.
+                /// Request ID, chosen by the sender and echoed in the response. A push needs one to be
+                /// acknowledged.
                 request_id: Option<$crate::nacos::Text<'a>> = "requestId",
-                /// Headers that some SDKs repeat in the body. Those of the envelope take precedence.
+                /// Headers that some SDKs repeat in the body. The headers in the gRPC payload metadata take
+                /// precedence.
                 headers: $crate::nacos::TextMap<'a> = "headers",
                 $($fields)*
             }

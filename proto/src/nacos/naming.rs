@@ -62,7 +62,7 @@ requests! { "naming";
         cluster: Text<'a> = "cluster",
         /// True to get only healthy instances.
         healthy_only: bool = "healthyOnly",
-        /// UDP port of clients older than gRPC; ignored.
+        /// UDP port of Nacos 1 clients; ignored.
         udp_port: i32 = "udpPort",
     }
 
@@ -90,7 +90,7 @@ requests! { "naming";
     ServiceListRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
-        /// Unused.
+        /// Ignored in a service list request.
         service_name: Text<'a> = "serviceName",
         /// Group, compared exactly.
         group_name: Text<'a> = "groupName",
@@ -106,7 +106,7 @@ requests! { "naming";
     NamingFuzzyWatchRequest {
         /// Namespace of the client.
         namespace: Text<'a> = "namespace",
-        /// `namespace>>groupPattern>>servicePattern`.
+        /// Watched pattern: `namespace>>groupPattern>>servicePattern`.
         group_key_pattern: Text<'a> = "groupKeyPattern",
         /// Keys of matching services that the client already knows: `namespace@@group@@service`.
         received_group_keys: Vec<Text<'a>> = "receivedGroupKeys",
@@ -118,7 +118,7 @@ requests! { "naming";
 
     /// Server to client: services that the client is missing, or that no longer match. They are sent in batches.
     NamingFuzzyWatchSyncRequest {
-        /// The same values as in `ConfigFuzzyWatchSyncRequest`.
+        /// Type of the fuzzy watch sync, with the same values as in `ConfigFuzzyWatchSyncRequest`.
         sync_type: Text<'a> = "syncType",
         /// Watched pattern.
         group_key_pattern: Text<'a> = "groupKeyPattern",
@@ -217,7 +217,7 @@ object! {
         heart_beat_timeout_ms: i64 = "instanceHeartBeatTimeOut" or 15_000,
         /// Deletion timeout in milliseconds, from the metadata `preserved.ip.delete.timeout`.
         ip_delete_timeout_ms: i64 = "ipDeleteTimeout" or 30_000,
-        /// From metadata `preserved.instance.id.generator`.
+        /// Name of the instance ID generator, from the metadata `preserved.instance.id.generator`.
         instance_id_generator: Text<'a> = "instanceIdGenerator" or "simple".into(),
     }
 }
@@ -238,7 +238,7 @@ object! {
         /// Version of the list, as Unix time in milliseconds. It must increase with every change, even when the client
         /// switches to another node, and never be 0. Otherwise SDKs ignore the change.
         last_ref_time: i64 = "lastRefTime",
-        /// Not used by current SDKs, but required.
+        /// Checksum of the instance list. Current SDKs ignore it, but the field is required.
         checksum: Text<'a> = "checksum",
         /// Always false. Nacos 2 sends this spelling.
         all_ips_2x: Option<bool> = "allIPs",
@@ -246,7 +246,7 @@ object! {
         all_ips: Option<bool> = "allIps",
         /// True if all instances are returned because too few of them are healthy.
         reach_protection_threshold: bool = "reachProtectionThreshold",
-        /// Always true.
+        /// Validity flag of the Nacos format; always true.
         valid: bool = "valid" or true,
     }
 }

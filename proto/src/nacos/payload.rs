@@ -27,7 +27,7 @@ pub struct Payload {
     client_ip: Range<usize>,
     /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one wins.
     headers: Vec<(Range<usize>, Range<usize>)>,
-    /// The JSON, not checked yet.
+    /// Position of the JSON body, which has not been validated yet.
     json: Range<usize>,
 }
 
@@ -40,9 +40,9 @@ pub enum PayloadError {
     /// The announced length of a field exceeds the rest of the message.
     #[error("invalid Nacos payload: field length {length} exceeds the remaining length {left}")]
     Truncated {
-        /// Announced length.
+        /// Length that the protobuf field declares, in bytes.
         length: u64,
-        /// Remaining bytes.
+        /// Number of bytes left in the message.
         left: usize,
     },
     /// The type, the address or a header is not UTF-8.
@@ -145,7 +145,7 @@ impl Payload {
         headers.map(|(key, value)| (self.str_at(key), self.str_at(value)))
     }
 
-    /// The JSON text, not checked; may be empty.
+    /// The unvalidated JSON body; may be empty.
     #[must_use]
     pub fn json(&self) -> &[u8] {
         self.bytes.get(self.json.clone()).unwrap_or_default()
@@ -174,8 +174,8 @@ impl Payload {
         read(self.json())
     }
 
-    /// Returns a string of the message. It was validated when it was received. Skipping the second check would need
-    /// `unsafe` and save only nanoseconds.
+    /// Returns the string at a byte range of the message. It was validated as UTF-8 when it was received.
+    /// Skipping the second check would need `unsafe` and save only nanoseconds.
     fn str_at(&self, range: &Range<usize>) -> &str {
         let bytes = self.bytes.get(range.clone()).unwrap_or_default();
         std::str::from_utf8(bytes).unwrap_or_default()
@@ -373,7 +373,7 @@ fn encode_with_type_name<M: Message>(
     Bytes::from(buffer).slice(start..)
 }
 
-/// Maximum size of a field's number and length, for lengths below 4 GiB.
+/// Maximum size of a protobuf field's tag and length prefix, for lengths below 4 GiB.
 const FIELD_BYTES_MAX: usize = 6;
 
 /// Fills a buffer backwards, from `start` towards its beginning.
@@ -395,7 +395,8 @@ impl BackwardWriter<'_> {
         self.prepend_field_header(number, text.len());
     }
 
-    /// Writes the number and length of a field. The number must be below 16, so that it takes one byte.
+    /// Writes the number and length of a protobuf field. The number must be below 16, so that it takes one
+    /// byte.
     fn prepend_field_header(&mut self, number: u8, length: usize) {
         assert!((1..16).contains(&number));
         let mut varint = [0; 10];

@@ -16,10 +16,11 @@ requests! { "internal";
         client_version: Text<'a> = "clientVersion",
         /// Namespace of the client, only used for listings.
         tenant: Text<'a> = "tenant",
-        /// `source`, `module`, `AppName`, `Vipserver-Tag`, `taskId`, `app_<name>`.
+        /// Connection labels: `source`, `module`, `AppName`, `Vipserver-Tag`, `taskId`, `app_<name>`.
         labels: TextMap<'a> = "labels",
-        /// Sent by clients since 2.3. They wait five seconds for a [`SetupAckRequest`], and close the connection if
-        /// none arrives. Older clients must not get that push.
+        /// Abilities of the client, sent by clients since 2.3. They wait five seconds for a
+        /// [`SetupAckRequest`], and close the connection if none arrives. Older clients must not get that
+        /// push.
         ability_table: Option<AbilityTable<'a>> = "abilityTable",
     }
 
@@ -39,7 +40,7 @@ requests! { "internal";
     ConnectResetRequest {
         /// Recommended server. Clients use it only if it is in their list.
         server_ip: Option<Text<'a>> = "serverIp",
-        /// Main (HTTP) port of that server, as a string.
+        /// Main (HTTP) port of the recommended server, as a string.
         server_port: Option<Text<'a>> = "serverPort",
         /// ID of the target connection. Clients since 3.x ignore the request if their connection has another ID.
         connection_id: Option<Text<'a>> = "connectionId",

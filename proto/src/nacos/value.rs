@@ -338,7 +338,7 @@ impl<'de> Field<'de> for serde_json::Value {
 
 impl WritableField for serde_json::Value {
     fn json_size(&self) -> usize {
-        // A rough estimate is enough: only clients send these values.
+        // A rough size estimate is enough: only clients send arbitrary JSON values.
         64
     }
 }

@@ -285,7 +285,7 @@ async fn release_agent<'a>(
     Ok(ReleaseAgentCardResponse::ok())
 }
 
-/// Version and instance of an agent endpoint.
+/// Parses an agent endpoint into the agent version and the instance to register.
 fn parse_agent_endpoint(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
     let missing = |name: &str| {
         Failure::invalid_parameter(format!("parameter `endpoint.{name}` can't be empty or null"))

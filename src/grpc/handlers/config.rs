@@ -128,7 +128,7 @@ fn gray_rule_client(call: &Call) -> Client<'_> {
     }
 }
 
-/// The tag of the request, or that of the connection.
+/// The gray release tag of the request, or else of the connection.
 fn client_tag(call: &Call) -> Option<&str> {
     let tag = call.payload.header(TAG_HEADER);
     tag.or_else(|| call.client.setup.label(TAG_HEADER))
@@ -137,7 +137,7 @@ fn client_tag(call: &Call) -> Option<&str> {
 
 const TAG_HEADER: &str = "Vipserver-Tag";
 
-/// The response without the content.
+/// Builds a config query response without the config's content.
 fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     match reading {
         ServedVersion::Formal(entry) => stable_response(entry),
@@ -257,7 +257,8 @@ async fn remove<'a>(
     Ok(ConfigRemoveResponse::ok())
 }
 
-/// A name as sent by the client. Over gRPC, missing and empty parts are equivalent.
+/// The config's namespace, group and Data ID as sent by the client. Over gRPC, missing and empty parts are
+/// equivalent.
 fn config_name<'a>(tenant: &'a str, group: &'a str, data_id: &'a str) -> RawConfigName<'a> {
     let part = |text: &'a str| (!text.is_empty()).then_some(text);
     RawConfigName {

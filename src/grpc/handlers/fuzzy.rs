@@ -107,7 +107,7 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
     Ok(R::failure(code, message))
 }
 
-/// Applies the client's current permissions to the names that it is notified of.
+/// Applies the client's current permissions to its fuzzy watch matches.
 pub(super) fn recheck_watch_permissions(
     client: &Client,
     permissions: &ClientPermissions<'_>,
@@ -133,7 +133,7 @@ fn recheck_watch_permissions_for_kind<K: FuzzyMessages>(
     usize::from(is_partial)
 }
 
-/// The matches of a pattern that the client may read.
+/// The filter that selects the matches of a fuzzy watch pattern that the client may read.
 fn pattern_visibility_filter<K: FuzzyMessages>(
     text: &str,
     permissions: &ClientPermissions<'_>,

@@ -16,9 +16,9 @@ use domain::access::{self, Action, Resource};
 use domain::lock::{Kind, LockEdit, LockKey, LockOutcome, LockRequester, NAME_BYTES_MAX};
 use engine::shutdown::Shutdown;
 
-/// Duration of a lease whose `expiredTime` is negative.
+/// Duration of a lock lease whose `expiredTime` is negative.
 const LEASE_MS: u64 = 30_000;
-/// Maximum duration of a lease.
+/// Maximum duration of a lock lease.
 const LEASE_MS_MAX: u64 = 1_800_000;
 /// Maximum time to wait for a lock. Clients repeat their request after five minutes.
 const WAIT_MS_MAX: u64 = 3_600_000;

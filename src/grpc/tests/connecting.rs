@@ -132,7 +132,7 @@ async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
         Duration::from_secs(2),
         "a leader might have been found"
     );
-    // This time a leader is found while the request waits.
+    // Second case: a leader is found while the request waits.
     let started = Instant::now();
     let (found, ()) = tokio::join!(
         client.call_with_type("ConfigQueryRequest", b"{\"dataId\":\"1\"}"),
@@ -197,7 +197,7 @@ async fn idle_client_is_probed_and_kept_if_it_responds() {
     stream.acknowledge(&ask, "WhateverResponse", 200).await;
     sleep(Duration::from_secs(15)).await;
     assert!(!ours.is_unregistered());
-    // This time the client does not respond.
+    // Second case: the client does not respond to the liveness probe.
     let started = Instant::now();
     assert!(stream.next().await.is_some());
     assert!(stream.next().await.is_none(), "its stream is ended");
@@ -258,7 +258,8 @@ async fn clients_are_moved_in_batches_newest_first() {
     assert!(json(&push).get("serverIp").is_none(), "no recommendation");
 }
 
-/// The stream ends immediately, so that the client switches to another node. Pending requests still get a response.
+/// On shutdown, the stream ends immediately, so that the client switches to another node. Pending requests
+/// still get a response.
 #[tokio::test(start_paused = true)]
 async fn shutdown_ends_streams_and_completes_pending_requests() {
     let port = TestGrpcPort::open();
@@ -274,7 +275,7 @@ async fn shutdown_ends_streams_and_completes_pending_requests() {
     assert_eq!(response.codes(), (200, 0));
     assert!(port.clients.wait_for_tasks(Duration::from_secs(1)).await);
     client.wait_until_closed().await;
-    // New clients are rejected with the reason.
+    // New clients are rejected with a message that the node is stopping.
     let mut late = port.client().await;
     let CallOutcome::Status(status, reason) = late.health_check().await else {
         panic!("it is served");

@@ -18,7 +18,8 @@ use crate::grpc::body::BODIES_BYTES_MAX;
 async fn request_checks_run_in_nacos_order() {
     let port = TestGrpcPort::open();
     let mut stranger = port.client().await;
-    // Before the registration: requests between nodes, unknown types, and requests that need a registration.
+    // Before the client registers, the server checks for inter-node requests, unknown types, and requests
+    // that need a registration.
     assert_eq!(
         stranger
             .call_with_type("DistroDataRequest", b"no json")
@@ -46,7 +47,7 @@ async fn request_checks_run_in_nacos_order() {
             .codes(),
         (301, 301)
     );
-    // After the registration, the body is parsed.
+    // The request body is parsed only once the client has registered.
     let (mut client, _stream, _) = port.registered_client().await;
     for body in [
         &b""[..],
@@ -159,7 +160,7 @@ async fn malformed_message_fails_only_its_request() {
             .status(),
         "8"
     );
-    // A compressed message without an announced compression.
+    // A compressed message without a `grpc-encoding` header.
     assert_eq!(
         client.send_raw(encode_grpc_frame(b"x", true)).await.status(),
         "12"
@@ -366,7 +367,7 @@ async fn incomplete_stream_message_is_counted_and_times_out() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         assert!(whole_room(), "a message that is whole is not kept");
     }
-    // This time the message is not complete before the timeout, although single bytes keep arriving.
+    // Second case: the message is not complete before the timeout, although single bytes keep arriving.
     let waited = Instant::now();
     stream.send_raw(first).await.unwrap();
     for byte in 0..3 {

@@ -80,7 +80,8 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
     );
 }
 
-/// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.
+/// In addition to the usual acknowledgement timeout, the client gets one second per 32 KiB after everything
+/// has been sent.
 #[tokio::test(start_paused = true)]
 async fn large_push_does_not_time_out_while_client_reads() {
     const LARGE_PUSH_BYTES: usize = 3 << 20;
@@ -129,7 +130,7 @@ async fn pending_push_fails_on_disconnect() {
 /// One client never reads from its socket. It receives fewer and fewer messages, uses bounded memory, delays no other
 /// client, and is eventually disconnected.
 #[tokio::test(start_paused = true)]
-async fn stalled_client_delays_no_other() {
+async fn stalled_client_does_not_delay_other_clients() {
     let port = TestGrpcPort::open();
     let (stuck_client, _stuck_stream, stuck) = port.registered_client().await;
     let (_client, mut stream, ours) = port.registered_client().await;

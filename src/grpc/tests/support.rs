@@ -1,4 +1,4 @@
-//! A gateway without services, with handlers defined by the tests.
+//! A gRPC test server without the service layer, with handlers defined by the tests.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use engine::tls::Tls;
 /// Maximum number of bytes in transit in either direction, corresponding to socket buffers.
 const SOCKET_BYTES: usize = 64 << 10;
 
-/// The gRPC port of a node without services.
+/// A gRPC test server without the service layer.
 pub(super) struct TestGrpcPort {
     pub gateway: Arc<Gateway>,
     pub metrics: Arc<GrpcMetrics>,
@@ -37,14 +37,14 @@ pub(super) struct TestGrpcPort {
 }
 
 impl TestGrpcPort {
-    /// A node that has loaded its data.
+    /// Starts a test server that is ready to serve clients.
     pub(super) fn open() -> TestGrpcPort {
         let port = TestGrpcPort::open_unready();
         port.gateway.readiness.set_current();
         port
     }
 
-    /// A node that has not loaded its data yet.
+    /// Starts a test server that behaves like a node that has not loaded its data yet.
     pub(super) fn open_unready() -> TestGrpcPort {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
         let metrics = Arc::new(GrpcMetrics::new(ROWS.iter().map(|row| row.name)));
@@ -76,7 +76,7 @@ impl TestGrpcPort {
         }
     }
 
-    /// A node that has loaded its data, listening on a real socket.
+    /// Starts a ready test server that listens on a real socket.
     pub(super) fn open_on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcPort, SocketAddr) {
         let port = TestGrpcPort::open();
         let listener = Listener::bind(([127, 0, 0, 1], 0).into(), Limits::default()).expect("a free port");

@@ -12,7 +12,7 @@ use crate::service::search::SearchPattern;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
-/// Default number of rows in a page.
+/// Default number of audit log entries per page.
 const PAGE_SIZE: u64 = 100;
 const PAGE_SIZE_MAX: u64 = 1_000;
 
@@ -29,7 +29,7 @@ fn search(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_expensive_read(move |services| services.access.search_audit_log(&wanted, below, size))
 }
 
-/// Parses the page cursor (an exclusive upper bound for row numbers) and the page size.
+/// Parses the page cursor (an exclusive upper bound for audit entry IDs) and the page size.
 fn parse_page_params(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
     let size = params.number("pageSize", "long")?.unwrap_or(PAGE_SIZE);
     let size = usize::try_from(size.clamp(1, PAGE_SIZE_MAX)).unwrap_or(1);

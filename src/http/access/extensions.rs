@@ -62,7 +62,8 @@ fn list_logins(call: Call<'_>) -> Result<HandlerOutput> {
 #[serde(rename_all = "camelCase")]
 pub(super) struct AuthRequirementJson {
     required: bool,
-    /// Whether the settings of this node determine the value.
+    /// Whether this node's environment sets the authentication requirement, overriding the cluster-wide
+    /// switch.
     set_by_environment: bool,
 }
 

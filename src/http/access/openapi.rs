@@ -14,26 +14,26 @@ use crate::service::activity::{ActivityEntry, ActivityPage};
 
 #[rustfmt::skip]
 const AUDIT_FILTER: &[Parameter] = parameters! {
-    Optional "user": String, "Filters the entries by user name.";
-    Optional "action": String, "Only entries whose action contains this text.";
-    Optional "target": String, "Only entries whose target contains this text.";
+    Optional "user": String, "Filters audit log entries by user name.";
+    Optional "action": String, "Returns only audit log entries whose action contains this text.";
+    Optional "target": String, "Returns only audit log entries whose target contains this text.";
     Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
     Optional "toMs": i64, "End of the time range, as Unix time in milliseconds.";
 };
 
 #[rustfmt::skip]
 const ACTIVITY_FILTER: &[Parameter] = parameters! {
-    Optional "part": String, "Only entries that contain this text.";
-    Optional "namespaceId": String, "Only entries in this namespace.";
+    Optional "part": String, "Returns only audit log entries that contain this text.";
+    Optional "namespaceId": String, "Returns only audit log entries in this namespace.";
     Optional "kind": String, "Comma-separated values of `StoredKind`.";
-    Optional "name": String, "Only entries about the resource with this name.";
-    Optional "release": u64, "Filters the entries by release ID.";
+    Optional "name": String, "Returns only audit log entries about the resource with this name.";
+    Optional "release": u64, "Filters audit log entries by release ID.";
     Optional "emergency": bool, "Only emergency changes.";
 };
 
 #[rustfmt::skip]
 const CURSOR: &[Parameter] = parameters! {
-    Optional "below": u64, "The value of `next` in the previous page.";
+    Optional "below": u64, "Pagination cursor: the value of `next` in the previous page.";
     Optional "pageSize": u64, "Number of entries per page. The default is 100, and the maximum is 1000.";
 };
 
@@ -47,9 +47,9 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Completes an SSO login. Identity providers that were configured for r-nacos redirect the browser here.
     Get "/rnacos/p/login" completeSsoLogin {
-        Optional "state": String, "The state from the authorization request.";
+        Optional "state": String, "The OIDC `state` value from the authorization request.";
         Optional "code": String, "The authorization code.";
-        Optional "error": String, "The error code of the provider.";
+        Optional "error": String, "The error code returned by the identity provider.";
         Optional "iss": String, "The issuer.";
     } => Response::Redirect;
 
@@ -62,14 +62,14 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Searches the part of the audit log that the user may read.
     Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR] => data::<ActivityPage>();
 
-    /// Exports all matching entries that the user may read.
+    /// Exports all matching audit log entries that the user may read.
     Get "/v3/console/rnacos/activity/export" exportActivity [AUDIT_FILTER, ACTIVITY_FILTER] => json_lines::<ActivityEntry>();
 
     /// Lists users with their login source, roles and last login.
     Get "/v3/console/rnacos/access/users" listUsers {
         Required "pageNo": u32, "Page number, starting at 1.";
         Required "pageSize": u32, "Number of users per page.";
-        Optional "username": String, "Only users whose name contains this text.";
+        Optional "username": String, "Returns only users whose name contains this text.";
     } => data::<PageJson<Vec<ListedUser>>>();
 
     /// Assigns the role `ROLE_ADMIN` to a user.
@@ -89,7 +89,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Links a user to an external account, which replaces the password.
     Put "/v3/console/rnacos/access/users/link" linkUser {
         Required "username": String, "The user.";
-        Required "source": String, "The source of the account, from `listUnlinkedAccounts`.";
+        Required "source": String, "The login source of the external account, from `listUnlinkedAccounts`.";
         Required "id": String, "The ID of the account at the identity provider.";
         Optional "name": String, "The name of the account at the identity provider.";
     } => data::<String>();
@@ -105,7 +105,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Sets whether applications must authenticate.
     Put "/v3/console/rnacos/access/required" setAuthRequirement {
-        Required "required": bool, "The new value.";
+        Required "required": bool, "Whether applications must authenticate.";
         Optional "force": bool, "Requires authentication even if recent requests would have been rejected.";
     } => data::<AuthSwitchJson>();
 
@@ -114,22 +114,22 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Creates an API token.
     Post "/v3/console/rnacos/access/tokens" createApiToken {
-        Required "name": String, "The name of the token.";
-        Required "role": String, "The role whose permissions the token has.";
-        Optional "days": u32, "Validity in days. The default is 90.";
+        Required "name": String, "The name of the API token.";
+        Required "role": String, "The role whose permissions the API token has.";
+        Optional "days": u32, "Lifetime of the API token in days. The default is 90.";
     } => data::<CreatedApiTokenJson>();
 
     /// Revokes an API token.
     Delete "/v3/console/rnacos/access/tokens" revokeApiToken {
-        Required "name": String, "The name of the token.";
+        Required "name": String, "The name of the API token.";
     } => data::<String>();
 
     /// Returns the permissions of a user. With `type`, also whether the user may read and write a resource.
     Get "/v3/console/rnacos/access/effective" getEffectivePermissions {
         Required "username": String, "The user.";
         Optional "type": String, "Type of the resource: `config`, `naming`, `ai` or `lock`.";
-        Optional "namespaceId": String, "Namespace of the resource.";
-        Optional "groupName": String, "Group of the resource.";
-        Optional "name": String, "Name of the resource.";
+        Optional "namespaceId": String, "Namespace of the resource whose permissions are checked.";
+        Optional "groupName": String, "Group of the resource whose permissions are checked.";
+        Optional "name": String, "Name of the resource whose permissions are checked.";
     } => data::<EffectivePermissions>();
 };

@@ -34,14 +34,14 @@ fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
-            // An rnacos extension: changes can be sent as dry runs and proposals. A node of version 0.3 would apply
-            // them immediately.
+            // An rnacos extension: changes can be sent as dry runs and proposals. An rnacos 0.3 node would
+            // apply them immediately.
             "releaseRoutes": call.services.configs.releases.is_supported_by_all_nodes(),
         },
     }))
 }
 
-/// The version that a client requests.
+/// The prompt or skill version that a client requests.
 fn requested_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
     let (version, label) = (
         non_blank_param(&call.params, "version"),
@@ -125,7 +125,7 @@ fn client_id(call: &Call<'_>) -> Result<String> {
     http_clients::validate_client_id(call.request.header("x-nacos-client-id")).map(str::to_owned)
 }
 
-/// The heartbeat timing for a client.
+/// The heartbeat interval and timeouts that are returned to an HTTP client.
 fn heartbeat_timing() -> Value {
     json!({
         "heartbeatIntervalMillis": http_clients::HEARTBEAT_INTERVAL_MS,

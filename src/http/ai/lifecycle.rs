@@ -143,7 +143,7 @@ fn submit(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Changes the state of a version.
+/// Changes the lifecycle state of a prompt or skill version.
 fn transition_version(
     call: &Call<'_>,
     turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), AiResourceError>,
@@ -162,7 +162,7 @@ fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
     transition_version(&call, Resource::force_publish)
 }
 
-/// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
+/// Always fails: only a version under review can return to draft, and the AI registry has no review state.
 fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, version) = (requested_resource_key(&call)?, version_param(&call)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;

@@ -33,7 +33,7 @@ pub(super) static CLIENT_ROWS: &[Route] = rows! {
     Post "/v3/client/ai/mcp" Checked Leader V3 release;
 };
 
-/// Namespace and name of the server in the request. A server can also be identified by its ID.
+/// Namespace and name of the MCP server in the request. A server can also be identified by its ID.
 pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     let namespace = requested_namespace(call)?;
     let name = match (
@@ -85,7 +85,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Parses a version from the form. Complex fields are JSON strings.
+/// Parses an MCP server version from the form. Complex fields are JSON strings.
 pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     let params = &call.params;
     let server = ai::parse_json_object(
@@ -106,7 +106,7 @@ pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     })
 }
 
-/// Requires an endpoint for the server, unless clients run it locally.
+/// Requires an endpoint for the MCP server, unless clients run it locally.
 fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
     if release.endpoint.is_none() && !mcp::is_local(&release.server) {
         return Err(Error::missing_parameter("endpointSpecification"));
@@ -114,7 +114,7 @@ fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
     Ok(release)
 }
 
-/// Releases a version and responds with the ID of the server.
+/// Releases an MCP server version and responds with the ID of the server.
 fn release_version(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
     apply_change(call, |services, caller| async move {
         let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;
@@ -183,7 +183,7 @@ fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Sets a field that all versions of a server have in common.
+/// Sets a field that all versions of an MCP server have in common.
 pub(super) fn set_shared_field(
     call: &Call<'_>,
     field: &'static str,

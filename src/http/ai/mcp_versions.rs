@@ -33,7 +33,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Put    "/mcp/labels"        set_labels;
 };
 
-/// A version in list format.
+/// Renders an MCP server version as a list item.
 fn version_json(summary: &McpServerSummary, version: &str, state: State) -> Value {
     let detail = summary.version(version).unwrap_or_default();
     let since = summary.hidden_since(version).map(Value::from);
@@ -64,7 +64,7 @@ fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(PageJson::from(page.paginate(all)))
 }
 
-/// Parses a draft from the form. Name and version may be given as separate parameters.
+/// Parses an MCP server draft from the form. Name and version may be given as separate parameters.
 fn parse_draft(call: &Call<'_>) -> Result<McpRelease> {
     let mut release = parse_specification(call)?;
     let (_, name) = requested_server(call)?;
@@ -133,7 +133,7 @@ fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Changes the state of a version and responds with the version.
+/// Changes the lifecycle state of an MCP server version and responds with the version.
 fn transition_version(
     call: &Call<'_>,
     version: Option<&str>,
@@ -185,7 +185,7 @@ fn take_offline(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
+/// Always fails: only a version under review can return to draft, and the AI registry has no review state.
 fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let ((_, name), version) = (requested_server(&call)?, required_param(&call.params, "version")?);
     Err(Error::Invalid(format!(
@@ -193,7 +193,7 @@ fn revert_to_draft(call: Call<'_>) -> Result<HandlerOutput> {
     )))
 }
 
-/// Replaces the labels, which point to published versions.
+/// Replaces the labels of an MCP server, which point to published versions.
 fn set_labels(call: Call<'_>) -> Result<HandlerOutput> {
     let labels: BTreeMap<String, String> = serde_json::from_str(required_param(&call.params, "labels")?)
         .map_err(|error| {

@@ -55,7 +55,7 @@ fn summary_json(name: &str, resource: &Resource) -> Value {
     })
 }
 
-/// A version in list format.
+/// Renders a prompt or skill version as a list item.
 pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion) -> Value {
     json!({
         name_field: name,
@@ -123,7 +123,8 @@ fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(PageJson::from(page.paginate(versions)))
 }
 
-/// The version that an operator requests, in any state. Defaults to the draft, or else the latest version.
+/// The prompt or skill version that an operator requests, in any state. Defaults to the draft, or else the
+/// latest version.
 pub(super) fn version_in_any_state(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
     let resource = call.services.ai.resources.get(key, &call.caller())?;
     let found = match non_blank_param(&call.params, "version") {
@@ -150,7 +151,7 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The template as a Markdown file.
+/// Downloads the prompt template as a Markdown file.
 fn download(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let stored = version_in_any_state(&call, &key)?;
@@ -195,7 +196,8 @@ pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVer
     })
 }
 
-/// The response for a version that is published immediately. Identical content adds no version.
+/// The response for a prompt or skill version that is published immediately. Identical content adds no
+/// version.
 pub(super) fn published_version_json((stored, is_new): &(StoredVersion, bool)) -> Value {
     json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
 }
@@ -249,7 +251,7 @@ fn parse_prompt_body(call: &Call<'_>) -> Result<VersionContent> {
     }))
 }
 
-/// Nacos 3.2.0 route: creates a version and publishes it.
+/// Nacos 3.2.0 route: creates a prompt version and publishes it.
 fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     required_param(&call.params, "version")?;

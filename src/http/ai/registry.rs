@@ -41,11 +41,11 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/registry/{key}/api/search"                                    Shown Log Plain search_skills;
 };
 
-/// Maximum and default number of servers on a page.
+/// Maximum and default number of MCP servers on a page.
 const PAGE_SIZE_MAX: usize = 100;
 const DEFAULT_PAGE_SIZE: usize = 30;
 
-/// The schema URL by which clients recognize the index format.
+/// The schema URL by which clients recognize the Agent Skills index format.
 const SKILLS_SCHEMA: &str = "https://schemas.agentskills.io/discovery/0.2.0/schema.json";
 
 /// A view of the registry, restricted to the resources that a client may see.
@@ -143,11 +143,11 @@ impl Cursor {
     }
 }
 
-/// The filters of the list of servers.
+/// Query filters for the MCP server list.
 struct ServerListFilter {
     /// Substring that names must contain, in lower case.
     search: String,
-    /// `None` for the latest version.
+    /// The MCP server version to list; `None` for the latest version.
     version: Option<String>,
     /// Only versions released since this Unix time in milliseconds.
     since_ms: Option<i64>,
@@ -169,7 +169,7 @@ impl ServerListFilter {
         })
     }
 
-    /// Whether a server of the list passes the filters.
+    /// Whether an MCP server passes the filters.
     fn matches_server(&self, server: &Object) -> bool {
         let detail = match &self.version {
             Some(version) => array_field(server, "versionDetails")
@@ -264,7 +264,7 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     json_reply(&AiRegistryView::from_request(&call).server_json(&namespace, &name, version)?)
 }
 
-/// A server as the MCP Registry describes it.
+/// Renders an MCP server in the JSON format of the MCP Registry.
 fn registry_json(server: &Object) -> Value {
     let mut shown = Object::new();
     for name in [
@@ -461,7 +461,7 @@ fn latest_skill_files(reader: &AiRegistryView, namespace: &NamespaceId, name: &s
     Ok(resources.skill_files(&key, &latest.version)?.files)
 }
 
-/// `NAME.zip`, with `SKILL.md` at its root.
+/// Serves a skill as `NAME.zip`, with `SKILL.md` at its root.
 fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file) = (
         ai::parse_namespace(Some(&call.request.segment_from_end(3)?))?,

@@ -80,11 +80,12 @@ pub(super) fn name_pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
 struct ResultWithRelease<T> {
     #[serde(flatten)]
     released: ReleaseResult,
-    /// The regular result of the change.
+    /// The result that the route returns when no release information is requested.
     result: T,
 }
 
-/// Applies a change with the release options of the request, and responds with its result.
+/// Applies an AI registry change with the release options (such as dry run) of the request, and responds with
+/// its result.
 pub(super) fn apply_change<T, F>(
     call: &Call<'_>,
     change: impl FnOnce(Arc<Services>, Caller) -> F,

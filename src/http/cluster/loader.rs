@@ -33,7 +33,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Default deviation from the average number of clients above which clients are moved.
 const DEFAULT_LOADER_FACTOR: f64 = 0.1;
 
-/// The response to a successful change: a message in v2, empty in v3.
+/// The response to a successful request to move clients: a message in v2, empty in v3.
 fn success_reply(dialect: Dialect, text: &'static str) -> Reply {
     match dialect {
         Dialect::V3 => dialect.success_reply(()),
@@ -163,7 +163,7 @@ fn reload_current(call: Call<'_>) -> Result<HandlerOutput> {
 /// `/reloadClient`: asks a client to connect elsewhere.
 fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.required("connectionId")?;
-    // An unknown ID counts as success, as in the Java server.
+    // An unknown connection ID counts as success, as in the Java server.
     match call
         .services
         .clients
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unresponsive_node_counts_only_as_member() {
+    fn unresponsive_node_is_counted_as_member_without_load() {
         let counts = [(1, Some(10)), (2, None), (3, Some(5))];
         let nodes = counts.map(|(id, clients)| Node::with_clients(id, clients));
         let shown = cluster_load(&nodes, |node, load| json!([node.address, load.clients]));

@@ -98,7 +98,7 @@ fn reload_cache_v1(_call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
 
-/// An error response with status 200, the format of these errors in v1 and v2.
+/// Builds an error response with HTTP status 200, as the maintenance routes of API v1 and v2 do.
 fn error_with_status_200(code: i32, message: &str) -> HandlerOutput {
     HandlerOutput::Ready(with_result_code(StatusCode::OK, code, message, ()))
 }
@@ -110,7 +110,7 @@ struct RaftCommandJson {
     value: String,
 }
 
-/// Checks that command and value are present. API v3 names the missing one.
+/// Checks that the parameters `command` and `value` are present. API v3 names the missing one.
 fn check_raft_params(call: &Call<'_>) -> Result<()> {
     let body: serde_json::Value = serde_json::from_slice(&call.request.body).unwrap_or_default();
     let is_given = |name: &str| {

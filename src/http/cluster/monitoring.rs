@@ -127,7 +127,7 @@ fn openapi(_call: Call<'_>) -> Result<HandlerOutput> {
     )))
 }
 
-/// `/v1/console/server/state`.
+/// `/v1/console/server/state`: the server's version and settings.
 fn server_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.server_state())
 }
@@ -139,7 +139,7 @@ fn raft_metrics(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The announcement that consoles of Nacos show at the top of each page; there is none.
 fn announcement(call: Call<'_>) -> Result<HandlerOutput> {
-    // The Java server uses this value in a file name and rejects other characters.
+    // The Java server uses the language in a file name and rejects other characters.
     let language = call.params.get("language").unwrap_or_default();
     if !language
         .chars()

@@ -65,7 +65,6 @@ fn state_name(node: &Node) -> &'static str {
     if node.load.is_some() { "UP" } else { "DOWN" }
 }
 
-/// All nodes, and this one.
 async fn all_nodes_and_local_node(services: &Services) -> Result<(Vec<Node>, Node)> {
     let (nodes, address) = (services.cluster.nodes().await, services.node.address());
     let own = nodes

@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/console/cs/config/batch" Checked Leader  V3 change_atomically;
 };
 
-/// One change, with the same field names as a publish request.
+/// One config change in an atomic batch, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
@@ -112,7 +112,7 @@ impl ChangeJson {
         let (expected, gray) = (self.md5_precondition()?, self.gray_version()?);
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
-                return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
+                return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
             }
             let variant = gray.map(|gray| gray.name.to_owned());
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);
@@ -147,7 +147,8 @@ fn is_misspelled_content_field(name: &str) -> bool {
         || ["text", "value", "body"].contains(&&*name)
 }
 
-/// `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason for all of them.
+/// Applies config changes atomically. `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason
+/// for all of them.
 fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)

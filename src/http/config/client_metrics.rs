@@ -23,7 +23,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/admin/cs/metrics/cluster" Checked Log V3       cluster_client_metrics;
 };
 
-/// Reports of the clients of this node.
+/// Returns the cached config state that the clients of this node report.
 fn node_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
     let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
@@ -35,7 +35,8 @@ fn node_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// Reports of the clients of all nodes. In API v3, `complete` is true if all nodes have responded.
+/// Returns the cached config state that the clients of all nodes report. In API v3, `complete` is true if all
+/// nodes have responded.
 fn cluster_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
     let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
@@ -88,7 +89,8 @@ fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
     Ok(metered)
 }
 
-/// Parses the request. Without a config, clients only report about themselves.
+/// Parses a client metrics request. If it names no config, clients report only general information about
+/// themselves.
 fn parse_metrics_request(params: &Params<'_>) -> Result<ClientMetricsRequest> {
     let ip = params
         .get("ip")
@@ -120,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn config_is_queried_with_every_namespace_spelling() {
+    fn default_namespace_is_queried_as_empty_and_public() {
         let keys = |query| parse_query(query).map(|metered| metered.keys);
         assert_eq!(keys("ip=10.0.0.1"), Ok(vec![]));
         let default = Ok(vec!["d+g".to_owned(), "d+g+public".to_owned()]);

@@ -20,7 +20,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/cs/config/gray" ConfigWrite Leader  V3 remove;
 };
 
-/// The gray version named by `grayName`, or all of them in matching order.
+/// Returns the gray version named by `grayName`, or all gray versions in the order in which their rules are
+/// evaluated.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let variants = call.services.configs.gray_versions(&key);

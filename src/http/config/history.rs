@@ -85,7 +85,8 @@ fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// A row with its content and MD5. If there is no row, the v1 response has no body.
+/// Responds with a config history row, including its content and MD5. If there is no row, the v1 response has
+/// no body.
 fn row_with_content_reply(
     dialect: Dialect,
     spelling: NamespaceSpelling,
@@ -198,8 +199,8 @@ impl HistoryRowJson {
     }
 }
 
-/// The operation type of a row, padded with spaces: the Java server stores it in a CHAR(10) column, and its console
-/// trims it.
+/// The operation type of a config history row, padded with spaces: the Java server stores it in a CHAR(10)
+/// column, and its console trims it.
 pub(super) fn padded_operation_type(row: &ConfigHistoryRow) -> String {
     format!("{:<10}", row.operation.as_str())
 }

@@ -26,13 +26,13 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/cs/history/configs"  ConfigList Log V3 list_configs;
 };
 
-/// All row IDs are multiples of this value, except those of configs that were deleted together. A row ID does not
-/// identify its config, so other IDs are treated as unknown.
+/// All config history row IDs are multiples of this value, except those of configs that were deleted
+/// together. A row ID does not identify its config, so other IDs are treated as unknown.
 const ROW_ID_STEP: u64 = 1 << 12;
 
-/// GET `/list`: the rows of a config, newest first, without contents. With `withMd5=true`, which the console sends,
-/// each row includes the MD5 of its content (Nacos leaves it empty), and rows of gray versions include their name and
-/// rule.
+/// GET `/list`: the history rows of a config, newest first, without contents. With `withMd5=true`, which the
+/// console sends, each row includes the MD5 of its content (Nacos leaves it empty), and rows of gray versions
+/// include their name and rule.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let page = parse_page_v3(&call.params)?.limit_size(history::PAGE_SIZE_MAX);
@@ -103,7 +103,7 @@ fn list_configs(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The Nacos responses for a row that does not exist, and for one that may belong to another config.
+/// The Nacos responses for a history row that does not exist, and for one that may belong to another config.
 fn missing_row_reply(is_elsewhere: bool) -> Result<Reply> {
     if !is_elsewhere {
         return Err(Error::Invalid("Source must not be null".to_owned()));

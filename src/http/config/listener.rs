@@ -36,16 +36,16 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v1/cs/communication/watcherConfigs" Checked    Log V1Config watched_configs;
 };
 
-/// Separates the fields of an entry.
+/// Separates the fields of an entry in `Listening-Configs`.
 const FIELD_END: char = '\u{2}';
-/// Ends an entry.
+/// Ends an entry in `Listening-Configs`.
 const ENTRY_END: char = '\u{1}';
 
 /// How long before the client's timeout the response is sent, in milliseconds.
 const RESPONSE_MARGIN_MS: u64 = 500;
-/// Minimum time that a poll is held, regardless of its timeout, in milliseconds.
+/// Minimum time that a long poll is held, regardless of its timeout, in milliseconds.
 const HOLD_MS_MIN: u64 = 10_000;
-/// Maximum time that a poll is held, in milliseconds. SDKs request 30 s.
+/// Maximum time that a long poll is held, in milliseconds. SDKs request 30 s.
 const HOLD_MS_MAX: u64 = 120_000;
 
 /// Maximum length of a result that is also sent as headers, for short polls of very old clients.
@@ -133,7 +133,7 @@ fn parse_listen_entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
         };
         entries.push(ListenedConfig::new(&name, ClientConfigVersion::parse(md5))?);
     }
-    // The entries stay in memory as long as the poll waits.
+    // The parsed listen entries stay in memory as long as the long poll waits.
     entries.shrink_to_fit();
     Ok(if entries.is_empty() { None } else { Some(entries) })
 }
@@ -143,7 +143,7 @@ fn has_no_hangup_header(request: &Request) -> bool {
     header.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
 }
 
-/// How long a poll with this timeout is held: 29.5 s for the usual 30 s.
+/// How long a long poll with this timeout is held: 29.5 s for the usual 30 s.
 fn poll_hold_duration(timeout_ms: &str) -> Result<Duration> {
     let timeout_ms: i64 = timeout_ms
         .trim()
@@ -186,8 +186,8 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     reply
 }
 
-/// Headers for clients before 2.0.4: the names without namespaces, and the result itself. Both are valid header values,
-/// because valid names are ASCII.
+/// Headers for clients before 2.0.4: the names of the changed configs without namespaces, and the result
+/// itself. Both are valid header values, because valid names are ASCII.
 fn probe_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, String); 2] {
     let names = changed
         .iter()
@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn responses_echo_client_spelling() {
+    fn poll_response_echoes_config_names_as_sent() {
         let text = format!("a:b\u{2}g\u{2}{MD5}\u{1}a\u{2}g\u{2}\u{2}\u{1}a\u{2}g\u{2}\u{2}PUBLIC\u{1}");
         let reply = poll_reply(&parse_entries(&text), true);
         assert_eq!(

@@ -1,4 +1,5 @@
-//! Descriptions of the operations for releases, proposals and rules. See [`crate::http::openapi`].
+//! Descriptions of the API operations for config releases, proposals, approval rules and syntax checks. See
+//! [`crate::http::openapi`].
 
 use super::proposals::{SaveJson, SavedProposalJson};
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
@@ -25,9 +26,9 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Like `createRelease`, in the admin API.
     Post "/v3/admin/rnacos/releases" createAdminRelease (ReleaseJson) [RELEASE_OPTIONS] => data::<ReleaseOutcomeJson>();
 
-    /// Lists the proposals that the user may read.
+    /// Lists the change proposals that the user may read.
     Get "/v3/console/rnacos/proposals" listProposals {
-        Optional "id": u64, "Only the proposal with this ID.";
+        Optional "id": u64, "Returns only the change proposal with this ID.";
     } => data::<Vec<ListedProposal>>();
 
     /// Opens a proposal, or replaces the contents of an open one.
@@ -37,21 +38,24 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Reviews, schedules, publishes or withdraws a proposal.
     Put "/v3/console/rnacos/proposals" updateProposal {
-        Required "id": u64, "The proposal.";
+        Required "id": u64, "The ID of the change proposal.";
         Required "action": String, "`approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`.";
-        Optional "revision": u64, "The revision that was reviewed. Required for `approve`, `schedule` and `publish`.";
-        Optional "text": String, "The comment for `reject` and `comment`.";
-        Optional "atMs": i64, "For `schedule`: Unix time in milliseconds. Without it, the schedule is removed.";
+        Optional "revision": u64,
+            "The proposal revision that was reviewed. Required for `approve`, `schedule` and `publish`.";
+        Optional "text": String, "The comment text for the actions `reject` and `comment`.";
+        Optional "atMs": i64,
+            "Publish time for `schedule`, as Unix time in milliseconds. Omit it to cancel the schedule.";
     } => data::<bool>();
 
     /// Returns the contents of a proposal, together with the published contents.
     Get "/v3/console/rnacos/proposals/texts" getProposalContents {
-        Required "id": u64, "The proposal.";
+        Required "id": u64, "The ID of the change proposal.";
     } => data::<Vec<ProposedContent>>();
 
     /// Returns the approval rules of a namespace. Administrators also get a preview of their effects.
     Get "/v3/console/rnacos/approvals" getApprovalRules [NAMESPACE] {
-        Optional "rules": Encoded<Vec<proposal::Rule>>, "Previews these rules instead of the current ones.";
+        Optional "rules": Encoded<Vec<proposal::Rule>>,
+            "Approval rules to preview instead of the current ones.";
     } => data::<ApprovalRulesView>();
 
     /// Sets the approval rules of a namespace. Relaxing them requires an approved proposal.
@@ -64,7 +68,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Sets the syntax check rules of a namespace.
     Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE] {
-        Required "mode": syntax::Mode, "What happens to content with a syntax error.";
-        Optional "patterns": Encoded<Vec<syntax::Rule>>, "A JSON array of Data ID patterns that override the mode.";
+        Required "mode": syntax::Mode, "How publishing handles config content with a syntax error.";
+        Optional "patterns": Encoded<Vec<syntax::Rule>>,
+            "A JSON array of Data ID patterns that override the syntax check mode.";
     } => data::<bool>();
 };

@@ -32,7 +32,7 @@ pub(super) static ROWS: &[Route] = rows! {
 )]
 #[serde(rename_all = "camelCase")]
 pub(super) struct SaveJson {
-    /// The proposal to update with these contents; `None` creates a new one.
+    /// ID of the proposal to update; `None` creates a new one.
     id: Option<u64>,
     #[serde(default)]
     revision: u64,
@@ -51,12 +51,12 @@ pub(super) struct SaveJson {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct SavedProposalJson {
-    /// Null in a dry run.
+    /// ID of the proposal; null in a dry run.
     id: Option<u64>,
     warnings: Vec<String>,
 }
 
-/// The proposals that the client may read, or only the one with the number `id`.
+/// Lists the change proposals that the client may read, or only the one with the ID `id`.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.get("id").filter(|text| !text.is_empty());
     let id = id
@@ -85,7 +85,7 @@ fn scheduled_time(at_ms: i64) -> ScheduledTime {
 fn save(call: Call<'_>) -> Result<HandlerOutput> {
     let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
-            "the request body must be a JSON object with changes: {error}"
+            "the request body must be a JSON object with a `changes` field: {error}"
         ))
     })?;
     let (services, mut caller) = (Arc::clone(call.services), call.caller());
@@ -208,8 +208,8 @@ fn get_rules(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move { services.proposals.rules(&caller, namespace, wanted).await })
 }
 
-/// Sets `rules`, a JSON list such as `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an
-/// approved proposal.
+/// Sets the approval rules of a namespace from `rules`, a JSON list such as
+/// `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an approved proposal.
 fn set_rules(call: Call<'_>) -> Result<HandlerOutput> {
     apply_proposal_edit(&call, Edit::SetRules(requested_rules(&call)?))
 }

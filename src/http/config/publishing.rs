@@ -65,7 +65,8 @@ pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Optio
         return Ok(None);
     };
     let version = given("grayVersion").unwrap_or_else(|| label_terms::required_format_version(expression));
-    // Before Nacos 3.2 had rules for labels, the default was `label`, in which a comma separates pairs.
+    // Before Nacos 3.2 had rules for labels, the default gray rule type was `label`, in which a comma
+    // separates pairs.
     let is_of_nacos = of_nacos.is_some() || label_terms::check(version, expression).is_ok();
     let priority = given("grayPriority").map(|text| form::parse_numeric_param(text, "int"));
     Ok(Some(NewGrayVersion {

@@ -28,7 +28,7 @@ const TAG: HeaderName = HeaderName::from_static("tag");
 /// How an API version renders a config or its absence.
 #[derive(Clone, Copy)]
 pub(super) enum ConfigRenderer {
-    /// The content is the body.
+    /// The config content is the response body.
     Plain(fn(Option<ServedVersion>) -> Result<Reply>),
     /// The content is a JSON string. Large content is passed pre-encoded, so it is encoded once for all clients.
     InJson(fn(Option<ServedVersion>, Option<SharedJson>) -> Result<Reply>),
@@ -119,13 +119,13 @@ fn read_served_version(
     reject_uncertain_not_found(services, services.configs.read(key, tag, &client))
 }
 
-/// All details of a config. Must be called where blocking is allowed.
+/// Reads a config with all its attributes. Must be called on a blocking thread.
 pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
     reject_uncertain_not_found(services, services.configs.detail(key)?)
 }
 
-/// Rejects a "not found" result that this node cannot be sure of, because a client that receives it deletes its cached
-/// config.
+/// Rejects a "not found" result if this node has not caught up with the leader, because a client that
+/// receives it deletes its cached config.
 fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(

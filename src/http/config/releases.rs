@@ -46,7 +46,7 @@ pub(super) struct ReleaseJson {
     part_of: Option<u64>,
 }
 
-/// A change with its namespace.
+/// A config change with its namespace.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -76,13 +76,13 @@ struct UndoJson {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub(super) enum ReleaseOutcomeJson {
-    /// The result of `undo`, or null if there is nothing to revert.
+    /// The result of a request that reverts releases, or null if there is nothing to revert.
     Undone(Option<UndoResult>),
-    /// The result of `changes`.
+    /// The result of a request that publishes config changes.
     Released(ReleaseResult),
 }
 
-/// Converts the changes in a request into the steps of a release.
+/// Builds a release from the config changes in a request.
 pub(super) fn build_release(
     call: &Call<'_>,
     changes: &[NamespacedChangeJson],
@@ -127,7 +127,7 @@ fn release_caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
 fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
-            "the request body must be a JSON object with changes: {error}"
+            "the request body must be a JSON object with a `changes` field: {error}"
         ))
     })?;
     // A change with a misspelled `content` would delete its config.
@@ -136,7 +136,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
         .iter()
         .find_map(|one| one.change.unknown.keys().next())
     {
-        return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
+        return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
     }
     let caller = release_caller(&call, &body)?;
     let services = Arc::clone(call.services);
@@ -154,7 +154,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
                 (None, Some(reason)) => UndoTarget::Reason(reason),
                 _ => {
                     return Err(Error::Invalid(
-                        "undo requires exactly one of the fields releases and reason".to_owned(),
+                        "undo requires exactly one of the fields `releases` and `reason`".to_owned(),
                     ));
                 }
             };
@@ -165,7 +165,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             })
         }
         _ => Err(Error::Invalid(
-            "a release requires exactly one of the fields changes and undo".to_owned(),
+            "a release requires exactly one of the fields `changes` and `undo`".to_owned(),
         )),
     }
 }

@@ -6,7 +6,6 @@ use domain::access::Action;
 use domain::config::ConfigId;
 use engine::error::{Error, Result};
 
-/// Parses a list of IDs.
 pub(super) fn parse_config_ids(list: &str) -> Result<Vec<ConfigId>> {
     let id = |text: &str| match text.trim().parse() {
         Ok(id) => Ok(ConfigId(id)),
@@ -21,7 +20,7 @@ pub(super) fn parse_config_ids(list: &str) -> Result<Vec<ConfigId>> {
         .collect()
 }
 
-/// Filters the IDs to the request's namespace, if it specifies one. Checks the permission for each config.
+/// Filters config IDs to the request's namespace, if it specifies one. Checks the permission for each config.
 ///
 /// API v1 selects across all namespaces, as in Nacos 2. The maintainer client of Nacos 3.0 sends no namespace, and its
 /// console sends an empty one.

@@ -31,8 +31,8 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(rules)
 }
 
-/// Sets `mode`, which is `off`, `warn` or `refuse`. `patterns` is a JSON list of exceptions such as
-/// `[{"dataId":"*.xml","mode":"off"}]`.
+/// Sets the syntax check `mode` of a namespace, which is `off`, `warn` or `refuse`. `patterns` is a JSON list
+/// of exceptions such as `[{"dataId":"*.xml","mode":"off"}]`.
 fn set(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = requested_namespace(&call)?;
     let mode = call.params.required("mode")?;

@@ -1,4 +1,5 @@
-//! Export and import of files, and copies between namespaces. v1 and v3 have the same functions with different formats.
+//! Exports and imports config archives, and clones configs between namespaces. API v1 and v3 have the same
+//! operations with different formats.
 
 use std::collections::BTreeSet;
 use std::io::Cursor;
@@ -178,7 +179,7 @@ fn reply_with_code(dialect: Dialect, code: i32, message: &'static str, data: Val
     reply::json_with_status(StatusCode::OK, dialect.content_type(), &body)
 }
 
-/// The `data` field of the response. Empty lists are omitted.
+/// The `data` field of an import or clone response. Empty lists are omitted.
 fn transfer_result_json(done: &TransferResult) -> Value {
     let mut data = json!({"succCount": done.written, "skipCount": done.skipped.len()});
     let lists = [
@@ -302,8 +303,9 @@ impl ClonedConfigJson {
     }
 }
 
-/// Target and source of copies. In API v3, `namespaceId` is the source if there is a `targetNamespaceId`, as in web consoles,
-/// and otherwise the target, as in tools. Without a source, configs of all namespaces are copied.
+/// The target and source namespaces of a clone request. In API v3, `namespaceId` is the source if there is a
+/// `targetNamespaceId`, as in web consoles, and otherwise the target, as in tools. Without a source, configs
+/// of all namespaces are copied.
 fn clone_namespaces<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>, Option<&'a str>) {
     let (named, target) = (params.namespace(), params.get("targetNamespaceId"));
     match (dialect, target) {

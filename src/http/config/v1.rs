@@ -78,7 +78,8 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     publishing::publish(call)
 }
 
-/// GET `/v2/cs/config/searchDetail`: a search whose mode is optional. The response has the v1 format.
+/// GET `/v2/cs/config/searchDetail`: searches configs by content; the search mode is optional. The response
+/// has the v1 format.
 fn search_by_content(call: Call<'_>) -> Result<HandlerOutput> {
     search(&call, call.params.get("search").unwrap_or("blur"))
 }
@@ -158,7 +159,7 @@ fn get_config_catalog(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// Optional columns of a list.
+/// The optional fields that a config list includes.
 #[derive(Clone, Copy, Debug)]
 struct OptionalColumns {
     /// If true, an empty encrypted data key is shown as an empty string, otherwise as null. One that is not empty is
@@ -167,7 +168,7 @@ struct OptionalColumns {
     kind: bool,
 }
 
-/// An item of a list (`ConfigInfo`).
+/// An item of a config list (`ConfigInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ConfigInfoJson<'a> {

@@ -41,7 +41,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/console/cs/config/searchDetail" ConfigList  Log     V3 list;
 };
 
-/// Maximum length of the reason for a publish, in characters.
+/// Maximum length of the change message of a publish request, in characters.
 const MESSAGE_CHARS_MAX: usize = 512;
 
 /// A config in lists (`ConfigBasicInfo`).
@@ -306,7 +306,7 @@ fn parse_search_query(params: &Params<'_>) -> Result<Query> {
 fn get_for_client(call: Call<'_>) -> Result<HandlerOutput> {
     let key = match call.config_key() {
         Ok(key) => key,
-        // Only this route sends the error as text, as recorded from Nacos.
+        // Only this route sends the error as text, matching Nacos.
         Err(error @ Error::Missing { .. }) => {
             let text = format!("caused: {};", api_code::to_v3_error(&error).data);
             return Ok(HandlerOutput::Ready(reply::reply(

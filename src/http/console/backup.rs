@@ -27,8 +27,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/rnacos/backup"             Open  Nothing Plain download_with_token;
 };
 
-/// The entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also omits users, their
-/// permissions and the audit log.
+/// Downloads the entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also
+/// omits users, their permissions and the audit log.
 fn backup(call: Call<'_>) -> Result<HandlerOutput> {
     let scope = BackupScope {
         users: call.params.flag("users")?.unwrap_or(true),
@@ -72,7 +72,7 @@ async fn backup_file_reply(services: Arc<Services>, scope: BackupScope) -> Reply
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct ScheduledBackupsJson {
     node: u64,
-    /// Null if automatic backups are disabled.
+    /// The backup schedule; null if automatic backups are disabled.
     plan: Option<BackupPlanJson>,
     last: BackupResults,
 }

@@ -61,7 +61,7 @@ fn get_load_trends(call: Call<'_>) -> Result<HandlerOutput> {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct ClusterClientsJson {
-    /// Nodes that did not respond.
+    /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
     clients: Vec<ConnectionJson>,
 }
@@ -91,7 +91,7 @@ fn list_clients(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Clients that caused the most work on any node during the last minutes.
+/// Clients that caused the most load on any node in the last few minutes.
 fn busiest_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move { Ok(services.clients.cluster_busiest_clients().await) })

@@ -1,4 +1,4 @@
-//! The callers and dependencies of a service, and the processes of applications.
+//! The callers and dependencies of a service, and the client processes connected to the cluster.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use domain::model::ServiceKey;
 use domain::naming::ServiceCounts;
 use engine::error::Result;
 
-/// Maximum number of connections listed for processes that cannot be distinguished.
+/// Maximum number of connections listed for a group of client processes that the server cannot tell apart.
 const CONNECTIONS_MAX: usize = 100;
 
 #[rustfmt::skip]
@@ -51,11 +51,11 @@ pub(super) struct DependenciesJson {
     called: Vec<CalledServiceJson>,
     configs: Vec<ConfigKeyJson>,
     is_certain: bool,
-    /// Nodes that did not respond.
+    /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
 }
 
-/// Callers of the same kind.
+/// A group of a service's callers, with their application and SDK.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct CallersJson {
@@ -112,7 +112,7 @@ fn called_service_json((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServ
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ProcessPageJson {
-    /// Nodes that did not respond.
+    /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
     total_count: usize,
     processes: Vec<ProcessJson>,

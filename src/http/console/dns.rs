@@ -17,20 +17,20 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 get_dns_name;
 };
 
-/// The DNS name of a service. If DNS is disabled, there are only `reason` and `others`.
+/// The DNS name of a service. If DNS is disabled, only the fields `reason` and `others` are present.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct ServiceDnsJson<'a> {
     #[serde(flatten)]
     names: Option<DnsNamesJson<'a>>,
-    /// Why the service has no name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
+    /// Why the service has no DNS name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
     /// `taken` or `unknown`.
     reason: Option<&'static str>,
     /// Other services that map to the same DNS name.
     others: Vec<ServiceKeyJson>,
 }
 
-/// The names of a service while DNS is enabled.
+/// The DNS names of a service, and the DNS server that resolves them.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -21,7 +21,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 compare_environments;
 };
 
-/// Maximum total size of the contents in a response, in bytes. Additional cells have no content.
+/// Maximum total size of the config contents in a response, in bytes. Configs beyond it are returned without
+/// content.
 const CONTENTS_BYTES_MAX: usize = 4 << 20;
 
 const COMPARISON_NAMES: [(&str, ContentComparison); 5] = [
@@ -109,13 +110,13 @@ pub(super) struct EnvironmentsJson<'a, Configs> {
 pub(super) struct EnvironmentRowJson<'a> {
     group_name: Option<&'a str>,
     data_id: Option<&'a str>,
-    /// `same`, `differs`, `missing`, `unequal` or `unknown`.
+    /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
     state: Option<&'static str>,
     differs: bool,
     is_missing: bool,
-    /// Indexes of the cells that the user may not read.
+    /// Indexes of the namespaces in which the user may not read the config.
     unreadable: &'a [usize],
-    /// One cell per namespace, null where the config does not exist.
+    /// The config in each namespace; null where it does not exist.
     cells: Vec<Option<EnvironmentCellJson<'a>>>,
 }
 

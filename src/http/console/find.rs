@@ -34,7 +34,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/machines" NamingList Registry V3 search_instances;
 };
 
-/// Maximum size of one config's content in search results, in bytes. The console scans each for passwords.
+/// Maximum size of one config's content in search results, in bytes. The console scans the content for
+/// passwords to mask.
 const HIT_CONTENT_BYTES_MAX: usize = 256 << 10;
 /// Maximum total size of the contents in search results, in bytes. Additional results have no content.
 const TOTAL_CONTENT_BYTES_MAX: usize = 4 << 20;
@@ -124,7 +125,7 @@ pub(super) struct FoundConfigJson<'a> {
     modified_ms: i64,
     /// Number of gray versions.
     variants: usize,
-    /// The line in which `content` was found.
+    /// The line of the config that matches the search term `content`.
     line: Option<&'a Line>,
     content: Option<Cow<'a, str>>,
 }
@@ -234,9 +235,9 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) struct SummaryJson<Found> {
     #[serde(flatten)]
     found: Found,
-    /// Number of services with problems; they come first.
+    /// Number of services with problems; they are listed first.
     troubled: usize,
-    /// Total number of instances of these services.
+    /// Total number of instances of the matching services.
     instances: usize,
     /// Number of instances that were taken offline.
     out: usize,
@@ -344,7 +345,7 @@ pub(super) struct FoundInstanceJson<'a> {
     enabled: bool,
     weight: f64,
     ephemeral: bool,
-    /// Address of the remote registry from which the instance was synced, if any.
+    /// Address of the remote registry from which the instance was mirrored, if any.
     site: Option<&'a str>,
     metadata: BTreeMap<&'a str, &'a str>,
     others: usize,

@@ -27,15 +27,15 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site_info;
 };
 
-/// Maximum size of a request that writes the sync base (the state of each item at the last sync).
+/// Maximum size of a request that writes the last-synced state of configs and instances.
 const SYNC_BASE_BYTES_MAX: usize = 4 << 20;
 
-/// The current sync and its progress; `null` if there is none.
+/// Returns the registry sync task and its progress; `null` if there is none.
 fn status(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
 
-/// Returns the sync base (the state of each item at the last sync), as a list of [`Row`]s.
+/// Returns the last-synced state of each config and instance, as a list of [`Row`]s.
 fn get_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| {
         let base = services.migration.follow.sync_base()?;
@@ -46,7 +46,7 @@ fn get_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Updates the sync base (the state of each item at the last sync). The body is a JSON list of [`Row`]s, which are
+/// Updates the last-synced state of configs and instances. The body is a JSON list of [`Row`]s, which are
 /// stored or removed.
 fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
     if call.request.body.len() > SYNC_BASE_BYTES_MAX {
@@ -55,7 +55,7 @@ fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
         )));
     }
     let invalid = |reason: &dyn std::fmt::Display| {
-        Error::Invalid(format!("invalid list of sync base entries: {reason}"))
+        Error::Invalid(format!("invalid list of last-synced state entries: {reason}"))
     };
     let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
     let entries = rows
@@ -68,8 +68,8 @@ fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Moves the sync base entries of the comma-separated registry IDs in `aliases` to the registry at the address
-/// `source`.
+/// Reassigns the last-synced state recorded for the comma-separated registry IDs in `aliases` to the registry
+/// at the address `source`.
 fn merge_sync_bases(call: Call<'_>) -> Result<HandlerOutput> {
     let registry = RegistryId::from_address(
         call.params
@@ -82,7 +82,7 @@ fn merge_sync_bases(call: Call<'_>) -> Result<HandlerOutput> {
         .ok_or(Error::missing_parameter("aliases"))?;
     let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
     let aliases =
-        aliases.ok_or_else(|| Error::Invalid("aliases contains an invalid registry ID".to_owned()))?;
+        aliases.ok_or_else(|| Error::Invalid("the parameter aliases contains an invalid registry ID".to_owned()))?;
     let follow = Arc::clone(&call.services.migration.follow);
     call.await_and_reply_success(async move { follow.merge_bases(&aliases, registry).await }, true)
 }
@@ -106,12 +106,12 @@ fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Parses a sync task. `url` is required. Optional parameters: `remoteUser` and `remotePassword`; `decrypt`; `configs`
-/// (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver` (replace another cluster that is
-/// syncing with the registry); `ignoreBase` (ignore the state recorded by earlier imports, exports and syncs);
-/// `readOnly` (the remote registry is another site, and this cluster gets read-only replicas of the namespaces).
-/// `username` and `password` (version 0.3) are aliases for the remote credentials, and are also used to authenticate
-/// the request.
+/// Parses a registry sync task. `url` is required. Optional parameters: `remoteUser` and `remotePassword`;
+/// `decrypt`; `configs` (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver`
+/// (replace another cluster that is syncing with the registry); `ignoreBase` (ignore the state recorded by
+/// earlier imports, exports and syncs); `readOnly` (the remote registry is another rnacos cluster, and this
+/// cluster gets read-only replicas of the namespaces). `username` and `password` (version 0.3) are aliases
+/// for the remote credentials, and are also used to authenticate the request.
 fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
@@ -153,7 +153,8 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     Ok((task, options))
 }
 
-/// `action`: `pause`, `resume`, `confirm` (pending removals) or `dismiss` (contents that lost a conflict).
+/// Controls the registry sync. `action` is `pause`, `resume`, `confirm` (applies pending deletions) or
+/// `dismiss` (discards the config versions overwritten in conflicts).
 fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let action = call
         .params
@@ -178,7 +179,7 @@ fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Returns the information that another site needs before it replicates from this cluster.
+/// Returns the information that another rnacos cluster needs before it replicates from this cluster.
 fn site_info(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.migration.follow.site_info())
 }
@@ -189,7 +190,7 @@ fn remaining_clients(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move { services.migration.follow.remaining_clients().await })
 }
 
-/// The result of a request to end the sync.
+/// The result of a request to end the sync with a remote registry.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct SyncEndJson {
@@ -198,8 +199,8 @@ pub(super) struct SyncEndJson {
     remaining: Vec<RemainingClient>,
 }
 
-/// Ends the sync. With `force`, even if clients still use the remote registry, the two sides differ, or the remote
-/// registry does not respond.
+/// Ends the registry sync. With `force`, even if clients still use the remote registry, the two registries
+/// differ, or the remote registry does not respond.
 fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let force = call.params.flag("force")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());

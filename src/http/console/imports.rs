@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/rnacos/import/job" Users Log V3 cancel;
 };
 
-/// Maximum number of items in a request.
+/// Maximum number of items in an import request.
 const ITEMS_MAX: usize = 10_000;
 /// Maximum length of a remote registry's address, which is recorded in the history of each config.
 const URL_BYTES_MAX: usize = 500;
@@ -36,15 +36,15 @@ const URL_BYTES_MAX: usize = 500;
 pub(super) struct ImportResultsJson {
     /// One result per item, in the order of the request.
     results: Vec<ItemImportResult>,
-    /// Topics of notices that need no action on this server.
+    /// Migration warnings that do not apply, because this server already has the recommended settings.
     met: Vec<Topic>,
-    /// Whether this server can store a sync base.
+    /// Whether this server can store the last-synced state of imported items.
     stores_base: bool,
 }
 
-/// The body is a JSON list of items, and the response has a result for each. Parameters: `policy` is `SKIP` (the
-/// default) or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the configs;
-/// `source` is the address of the registry for which a sync base is recorded.
+/// Imports a JSON list of items and returns a result for each. Parameters: `policy` is `SKIP` (the default)
+/// or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the
+/// configs; `source` is the address of the registry for which the last-synced state is recorded.
 fn import(call: Call<'_>) -> Result<HandlerOutput> {
     let options = parse_import_options(
         &call,
@@ -113,9 +113,9 @@ fn get_import_job(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move { Ok(services.migration.imports.status().await) })
 }
 
-/// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or an
-/// r-nacos transfer file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as `remoteToken`;
-/// comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
+/// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or
+/// an r-nacos export file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as
+/// `remoteToken`; comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
 fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
     let source = parse_import_source(&call)?;
     let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');

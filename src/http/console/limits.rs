@@ -1,4 +1,4 @@
-//! Limits that operators set for clients.
+//! Routes for the rate and connection limits that operators set for clients.
 
 use std::sync::Arc;
 
@@ -41,8 +41,8 @@ pub(super) struct CreatedLimitJson {
     number: u32,
 }
 
-/// Adds a limit. Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` until it
-/// expires.
+/// Adds a client rate or connection limit. Parameters: `address`, `user`, `requests`, `writes`,
+/// `connections`, `observe`, and `seconds` until it expires.
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
     let figure = |name| {
@@ -52,7 +52,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let seconds = figure("seconds")?;
     if seconds == Some(0) {
         return Err(Error::Invalid(
-            "the duration of a limit must be at least 1 second".to_owned(),
+            "the duration of a client limit must be at least 1 second".to_owned(),
         ));
     }
     let limit = Limit {

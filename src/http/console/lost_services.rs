@@ -27,7 +27,7 @@ pub(super) struct PageWithLostServices<Services> {
     #[serde(flatten)]
     found: Services,
     lost: Vec<LostServiceJson>,
-    /// Total number of lost services, including those that are not in the list.
+    /// Total number of services that have lost all their instances, including those omitted from the list.
     lost_count: usize,
 }
 
@@ -56,7 +56,7 @@ struct LostServiceJson {
     at_ms: i64,
     subscribers: usize,
     last_address: String,
-    /// Configs that the last instance listened to.
+    /// Configs that the client of the service's last instance listened to.
     configs: Vec<ConfigKeyJson>,
 }
 
@@ -114,7 +114,7 @@ fn service_loss_json(loss: &ServiceLoss, configs: &VisibilityFilter) -> LossJson
     }
 }
 
-/// Dismisses the alert for a lost service after a user has acknowledged it.
+/// Dismisses the alert for a service that has lost all its instances.
 fn dismiss_lost_service(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, services) = (call.service_key()?, Arc::clone(call.services));
     let dismissed = async move {
@@ -124,7 +124,8 @@ fn dismiss_lost_service(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(dismissed, "ok")
 }
 
-/// Removes the instances that are retained because their proxy has failed, and returns their number.
+/// Removes the instances that stayed registered after the proxy in front of their clients failed, and returns
+/// their number.
 fn drop_retained_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let proxied = Arc::clone(&call.services.naming.proxied);
     call.reply_async(async move { Ok(proxied.drop_retained_instances_cluster_wide().await) })

@@ -61,7 +61,7 @@ const SERVICE: &[Parameter] = parameters! {
 #[rustfmt::skip]
 const SEARCH: &[Parameter] = parameters! {
     Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
-    Optional "name": String, "Only names that contain this text.";
+    Optional "name": String, "Returns only resources whose name contains this text.";
 };
 
 #[rustfmt::skip]
@@ -71,7 +71,8 @@ const WITHOUT_AI: &[Parameter] = parameters! {
 
 #[rustfmt::skip]
 const CLIENT_FILTER: &[Parameter] = parameters! {
-    Optional "part": String, "Only clients whose address, application, version or ID contains this text.";
+    Optional "part": String,
+        "Returns only clients whose address, application, version or ID contains this text.";
 };
 
 #[rustfmt::skip]
@@ -83,8 +84,9 @@ const WEBHOOK: &[Parameter] = parameters! {
 const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
     Optional "secret": String, "The secret used to sign webhook requests.";
     Optional "form": Format, "The payload format of the webhook.";
-    Optional "language": Language, "The language of chat messages.";
-    Optional "filter": Encoded<WebhookFilter>, "A JSON object that selects the events.";
+    Optional "language": Language, "The language of the chat messages that the webhook sends.";
+    Optional "filter": Encoded<WebhookFilter>,
+        "A JSON object that selects the events that trigger the webhook.";
     Optional "on": bool, "Whether the webhook is enabled.";
 };
 
@@ -93,21 +95,23 @@ const SYNC: &[Parameter] = parameters! {
     Required "url": String, "Address of the remote registry.";
     Optional "remoteUser": String, "User name for the remote registry.";
     Optional "remotePassword": String, "Password for the remote registry.";
-    Optional "configs": String, "The side that wins a conflict: `theirs` (the default) or `ours`.";
+    Optional "configs": String,
+        "Which registry wins a config conflict: `theirs` (the remote one, by default) or `ours`.";
     Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
     Optional "decrypt": bool, "Decrypts encrypted configs.";
-    Optional "readOnly": bool, "Keeps read-only copies of the namespaces of another site.";
-    Optional "takeOver": bool, "Starts even if another cluster syncs with the remote registry.";
-    Optional "ignoreBase": bool, "Ignores the state recorded at the last sync.";
+    Optional "readOnly": bool, "Replicates the namespaces of another rnacos cluster as read-only.";
+    Optional "takeOver": bool,
+        "Starts the sync even if another cluster already syncs with the remote registry.";
+    Optional "ignoreBase": bool, "Ignores the checksums recorded by earlier imports, exports and syncs.";
     Hidden "username": String, "Alias of `remoteUser`, for compatibility with version 0.3.";
     Hidden "password": String, "Alias of `remotePassword`, for compatibility with version 0.3.";
 };
 
 #[rustfmt::skip]
 const IMPORT_OPTIONS: &[Parameter] = parameters! {
-    Optional "policy": String, "For items that already exist: `SKIP` (the default) or `OVERWRITE`.";
-    Optional "dryRun": bool, "Reports the outcome without writing.";
-    Optional "ignoreBase": bool, "Ignores the state recorded at the last sync.";
+    Optional "policy": String, "How to import items that already exist: `SKIP` (the default) or `OVERWRITE`.";
+    Optional "dryRun": bool, "Reports what would be imported without writing anything.";
+    Optional "ignoreBase": bool, "Ignores the checksums recorded by earlier imports, exports and syncs.";
     Optional "reason": String, "The reason for the release.";
     Optional "emergencyReason": String, "The reason for writing without the required approvals.";
     Optional "partOf": u64, "ID of an earlier release to which these changes are added.";
@@ -139,12 +143,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Searches configs.
     Get "/v3/console/rnacos/configs" searchConfigs [SEARCH, WITHOUT_AI, PAGE] {
-        Optional "content": String, "Only configs whose content contains this text.";
-        Optional "groupName": String, "Only this group.";
-        Optional "tag": String, "Only configs with this tag.";
+        Optional "content": String, "Returns only configs whose content contains this text.";
+        Optional "groupName": String, "Returns only configs in this group.";
+        Optional "tag": String, "Returns only configs with this tag.";
         Optional "type": String, "Comma-separated config types.";
-        Optional "order": String, "`changed` (the default) or `name`.";
-        Optional "withText": bool, "Adds the full content in which `content` was found.";
+        Optional "order": String, "Sort order: `changed` (the default) or `name`.";
+        Optional "withText": bool,
+            "Includes the full content of each config that matches the `content` filter.";
     } => data::<Page<FoundConfigJson<'_>>>();
 
     /// Lists the configs that differ between two namespaces.
@@ -156,10 +161,11 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Lists the configs of several namespaces side by side.
     Get "/v3/console/rnacos/configs/stages" compareEnvironments [WITHOUT_AI, PAGE] {
         Required "namespaces": String, "Comma-separated namespace IDs.";
-        Optional "name": String, "Only names that contain this text.";
-        Optional "state": String, "Only this state: `same`, `differs`, `missing`, `unequal` or `unknown`.";
+        Optional "name": String, "Returns only configs whose name contains this text.";
+        Optional "state": String,
+            "Filters by comparison result: `same`, `differs`, `missing`, `unequal` or `unknown`.";
         Optional "overlapping": bool, "Whether a config that is missing from some namespaces can also count as different.";
-        Optional "withText": bool, "Adds the contents of configs that differ.";
+        Optional "withText": bool, "Includes the contents of configs that differ between the namespaces.";
     } => data::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
 
     /// Lists deleted configs.
@@ -172,13 +178,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "first": u32, "Maximum number of listeners in the list. Outdated ones come first.";
     } => data::<ClusterDeliveryStatus>();
 
-    /// Notifies the listeners that do not have the newest version.
+    /// Notifies the listeners that do not have the latest version of a config.
     Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG] => data::<NotifiedListenersJson>();
 
     /// Returns the listeners that a gray rule matches.
     Get "/v3/console/rnacos/configs/reach" previewGrayRule [CONFIG] {
-        Required "grayType": String, "The type of the rule.";
-        Required "grayMatchRuleExp": String, "The expression of the rule.";
+        Required "grayType": String, "The type of the gray release rule.";
+        Required "grayMatchRuleExp": String, "The match expression of the gray release rule.";
         Hidden "grayRuleExp": String, "An alias of `grayMatchRuleExp`.";
     } => data::<GrayRuleMatches>();
 
@@ -187,7 +193,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Searches MCP servers, agents, prompts and skills.
     Get "/v3/console/rnacos/ai" searchAiRegistry [SEARCH, PAGE] {
-        Optional "kind": String, "Only this kind: `mcpServer`, `agent`, `prompt` or `skill`.";
+        Optional "kind": String, "Filters by resource type: `mcpServer`, `agent`, `prompt` or `skill`.";
     } => data::<Page<AiSearchHit>>();
 
     /// Lists the settings and rules of the namespaces.
@@ -195,9 +201,12 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Changes the settings of a namespace. One of `colour`, `allow` and `forbid` is required.
     Put "/v3/console/rnacos/namespaces" updateNamespaceSettings [NAMESPACE] {
-        Optional "colour": String, "A value of `Colour`. An empty value removes the colour.";
-        Optional "allow": Encoded<BTreeSet<String>>, "A JSON array of keys that may differ between environments.";
-        Optional "forbid": Encoded<BTreeSet<String>>, "A JSON array of keys that may no longer differ between environments.";
+        Optional "colour": String,
+            "Colour of the namespace in the console (see `Colour`). An empty value removes it.";
+        Optional "allow": Encoded<BTreeSet<String>>,
+            "A JSON array of config keys to add to the expected differences between namespaces.";
+        Optional "forbid": Encoded<BTreeSet<String>>,
+            "A JSON array of config keys to remove from the expected differences between namespaces.";
     } => data::<bool>();
 
     /// Counts the stored items of each kind in a namespace.
@@ -212,7 +221,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Returns each given service's subscriber count and the time at which it started failing.
     Get "/v3/console/rnacos/services/notes" getServiceStats {
-        Required "services": Encoded<Vec<[String; 3]>>, "A JSON array of `[namespace, group, name]` arrays.";
+        Required "services": Encoded<Vec<[String; 3]>>,
+            "The services to query, as a JSON array of `[namespace, group, name]` arrays.";
     } => data::<Vec<ServiceStats>>();
 
     /// Returns the callers and dependencies of a service.
@@ -229,22 +239,23 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Dismisses the alert for a service that has lost all its instances.
     Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => data::<String>();
 
-    /// Removes the instances that are retained because their proxy has failed, and returns their number.
+    /// Removes the instances that stayed registered after the proxy in front of their clients failed, and
+    /// returns their number.
     Delete "/v3/console/rnacos/services/kept" dropRetainedInstances => data::<usize>();
 
     /// Searches the instances of all services by address.
     Get "/v3/console/rnacos/machines" searchInstances {
-        Optional "address": String, "An address, or a part of one. Required unless `out` is true.";
+        Optional "address": String, "A full or partial instance address. Required unless `out` is true.";
         Optional "exact": bool, "Whether the address must match exactly.";
-        Optional "out": bool, "Only instances that were taken offline.";
+        Optional "out": bool, "Returns only instances that were taken offline.";
         Optional "warn": bool, "Adds the header `x-rnacos-warning` if the user may not read all services.";
     } => data::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
 
     /// Takes instances offline, or brings them online.
     Put "/v3/console/rnacos/instances" setInstancesEnabled {
         Required "enabled": bool, "Set to `false` to take the instances offline.";
-        Required "instances": Encoded<Vec<InstanceRefJson>>, "A JSON array of instances.";
-        Optional "seconds": u32, "Brings the instances online again after this time.";
+        Required "instances": Encoded<Vec<InstanceRefJson>>, "A JSON array of the instances to update.";
+        Optional "seconds": u32, "Brings the instances online again after this many seconds.";
     } => data::<UpdatedInstancesJson>();
 
     /// Lists the members of the cluster.
@@ -252,17 +263,17 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Removes a member from the cluster.
     Delete "/v3/console/rnacos/members" removeMember {
-        Required "node": u64, "The ID of the node.";
+        Required "node": u64, "The ID of the node to remove.";
     } => data::<bool>();
 
     /// Transfers the leadership to a node.
     Post "/v3/console/rnacos/leader" transferLeadership {
-        Required "node": u64, "The ID of the node.";
+        Required "node": u64, "The ID of the node that becomes the leader.";
     } => data::<bool>();
 
     /// Returns the recent load of each node.
     Get "/v3/console/rnacos/trends" getTrends {
-        Optional "range": String, "`hour` (the default) or `day`.";
+        Optional "range": String, "Time range: `hour` (the default) or `day`.";
     } => data::<Vec<NodeTrend>>();
 
     /// Lists the gRPC connections of all nodes.
@@ -270,16 +281,16 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Lists the gRPC connections of all nodes, grouped by process.
     Get "/v3/console/rnacos/clients/processes" listClientProcesses [CLIENT_FILTER, PAGE] {
-        Optional "id": String, "Only the process that has the connection with this ID.";
+        Optional "id": String, "Returns only the client process that owns the connection with this ID.";
     } => data::<ProcessPageJson>();
 
-    /// Lists the clients that caused the most load in the last minutes.
+    /// Lists the clients that caused the most load in the last few minutes.
     Get "/v3/console/rnacos/clients/busiest" listBusiestClients => data::<ClusterBusiestClients>();
 
-    /// Lists the limits for clients.
+    /// Lists the rate and connection limits for clients.
     Get "/v3/console/rnacos/limits" listLimits => data::<Vec<NumberedLimit>>();
 
-    /// Adds a limit for clients.
+    /// Adds a rate or connection limit for clients.
     Post "/v3/console/rnacos/limits" createLimit {
         Optional "address": String, "The address or network to which the limit applies.";
         Optional "user": String, "The user to whom the limit applies.";
@@ -287,18 +298,18 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "writes": u32, "Maximum number of writes per second.";
         Optional "connections": u32, "Maximum number of connections.";
         Optional "observe": bool, "Only counts violations, without enforcing the limit.";
-        Optional "seconds": u32, "Time until the limit expires.";
+        Optional "seconds": u32, "Number of seconds until the client limit expires.";
         Hidden "observes": bool, "An alias of `observe`.";
     } => data::<CreatedLimitJson>();
 
-    /// Removes a limit.
+    /// Removes a client rate or connection limit.
     Delete "/v3/console/rnacos/limits" deleteLimit {
         Required "number": u32, "The ID of the client limit.";
     } => data::<bool>();
 
     /// Downloads a backup.
     Get "/v3/console/rnacos/backup" downloadBackup {
-        Optional "secrets": bool, "Set to `false` to omit all secrets.";
+        Optional "secrets": bool, "Set to `false` to omit all secrets from the backup.";
         Optional "users": bool, "Set to `false` to omit users, their permissions and the audit log.";
     } => Response::Media("application/octet-stream");
 
@@ -331,18 +342,19 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Lists the recent delivery attempts of a webhook.
     Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => data::<Vec<DeliveryAttempt>>();
 
-    /// Resumes deliveries after the server has stopped retrying.
+    /// Resumes webhook deliveries after the server has stopped retrying.
     Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK] {
-        Optional "skip": bool, "Skips the changes that have not been delivered yet.";
+        Optional "skip": bool, "Skips the webhook events that have not been delivered yet.";
     } => data::<bool>();
 
-    /// Sends a test message, and returns the response of the receiver.
+    /// Sends a test message to a webhook, and returns the response of the receiver.
     Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK] => data::<ReceiverResponse>();
 
-    /// Imports a list of items.
+    /// Imports a list of configs, services, users and other items from another registry.
     Post "/v3/console/rnacos/import" importItems (Vec<Item>) [IMPORT_OPTIONS] {
         Optional "message": String, "The change message recorded in the config history.";
-        Optional "source": String, "Address of the source registry, under which the synced state is recorded.";
+        Optional "source": String,
+            "Address of the source registry, under which the checksums of imported items are recorded.";
     } => data::<ImportResultsJson>();
 
     /// Returns the running or latest import job, or null if there was none.
@@ -351,8 +363,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Starts an import from another registry.
     Post "/v3/console/rnacos/import/job" startImportJob [IMPORT_OPTIONS] {
         Required "from": String, "`nacos` or `r-nacos`.";
-        Optional "url": String, "Address of the source. Required unless there is a file.";
-        Upload "file": String, "An r-nacos transfer file.";
+        Optional "url": String, "URL of the source registry. Required unless a file is uploaded.";
+        Upload "file": String, "A file exported from the r-nacos console.";
         Optional "remoteUser": String, "User name for the source registry.";
         Optional "remotePassword": String, "Password for the source registry.";
         Optional "remoteToken": String, "An access token of Nacos, or the backup token of r-nacos.";
@@ -364,40 +376,44 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Cancels the import job. Data that was already written is kept.
     Delete "/v3/console/rnacos/import/job" cancelImportJob => data::<bool>();
 
-    /// Returns the sync with a remote registry and its progress, or null if there is none.
+    /// Returns the registry sync task and its progress, or null if there is none.
     Get "/v3/console/rnacos/follow" getSync => data::<Option<SyncStatus>>();
 
     /// Starts a sync with a remote registry.
     Post "/v3/console/rnacos/follow" startSync [SYNC] => data::<bool>();
 
-    /// Previews the initial writes of a sync.
+    /// Previews what a new sync with a remote registry would write initially.
     Post "/v3/console/rnacos/follow/plan" planSync [SYNC] => data::<Preview>();
 
-    /// Pauses or resumes the sync, confirms pending removals, or dismisses contents that lost a conflict.
+    /// Pauses or resumes the registry sync, confirms pending deletions, or discards the config versions
+    /// overwritten in conflicts.
     Put "/v3/console/rnacos/follow" controlSync {
         Required "action": String, "`pause`, `resume`, `confirm` or `dismiss`.";
     } => data::<bool>();
 
-    /// Ends the sync, unless clients still use the remote registry.
+    /// Ends the registry sync, unless clients still use the remote registry.
     Delete "/v3/console/rnacos/follow" finishSync {
-        Optional "force": bool, "Ends the sync without any check.";
+        Optional "force": bool,
+            "Ends the sync even if the remote registry still has clients, differs or is unreachable.";
     } => data::<SyncEndJson>();
 
     /// Lists the clients that still use the remote registry.
     Get "/v3/console/rnacos/follow/remaining" listRemainingClients => data::<Vec<RemainingClient>>();
 
-    /// Returns the information that another site needs before it replicates from this cluster.
+    /// Returns the information that another rnacos cluster needs before it replicates from this cluster.
     Get "/v3/console/rnacos/follow/site" getSite => data::<SiteInfo>();
 
-    /// Returns the sync base: the state of each item at the last sync.
+    /// Returns the MD5s that each item had when it was last synced with a remote registry.
     Get "/v3/console/rnacos/follow/base" getSyncBase => data::<Vec<Row>>();
 
-    /// Stores or removes entries of the sync base (the state of each item at the last sync).
+    /// Stores or removes the MD5s that items had when they were last synced with a remote registry.
     Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<Row>) => data::<bool>();
 
-    /// Moves entries of the sync base (the state at the last sync) to another registry address.
+    /// Reassigns the last-synced state of items to another remote registry address.
     Put "/v3/console/rnacos/follow/base" mergeSyncBases {
-        Required "source": String, "Address of the registry.";
-        Required "aliases": String, "Comma-separated registry IDs whose entries are moved.";
+        Required "source": String,
+            "Address of the remote registry to which the last-synced state is reassigned.";
+        Required "aliases": String,
+            "Comma-separated IDs of the registries whose last-synced state is reassigned.";
     } => data::<bool>();
 };

@@ -78,7 +78,7 @@ pub(super) struct ConfigDifferenceJson<'a> {
     to: Option<ComparedVersionJson>,
 }
 
-/// One side of a comparison.
+/// The version of a config in one of the two compared namespaces.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -177,7 +177,7 @@ pub(super) struct ConfigPermissionsJson {
     write: bool,
     /// Number of approvals that a change requires.
     approvals: u32,
-    /// Whether the user may make emergency changes.
+    /// Whether the user may bypass the required approvals in an emergency.
     emergency: bool,
 }
 
@@ -218,7 +218,7 @@ fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(rejected)
 }
 
-/// Clients that a gray version with this rule would reach.
+/// Lists the listeners that the gray rule in the request would match.
 fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let kind = required_param(&call.params, "grayType")?.to_owned();

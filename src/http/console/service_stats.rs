@@ -1,4 +1,4 @@
-//! `/v3/console/rnacos/services/notes`: additional per-service information for service lists.
+//! `/v3/console/rnacos/services/notes`: subscriber counts and failure start times for service lists.
 
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/notes" Checked Registry V3 service_stats;
 };
 
-/// Returns additional information for the given services. `services` is a JSON list of namespace, group and name.
+/// Returns the subscriber count and failure start time of each given service. `services` is a JSON list of
+/// namespace, group and name.
 fn service_stats(call: Call<'_>) -> Result<HandlerOutput> {
     let named: Vec<(String, String, String)> = serde_json::from_str(call.params.required("services")?)
         .map_err(|error| {

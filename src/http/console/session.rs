@@ -30,7 +30,7 @@ pub(super) struct SessionJson<'a> {
     needs_login: bool,
     /// Whether the first administrator must be created.
     needs_setup: bool,
-    /// Present for an external account without a role.
+    /// The notice shown to an SSO or LDAP user who has no role.
     outsider: Option<NoRoleNotice>,
     /// Whether the LDAP server is failing.
     company_is_silent: bool,
@@ -109,7 +109,6 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// Logs out.
 fn logout(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::session_token(call.services, call.request).map(str::to_owned);
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);

@@ -34,8 +34,9 @@ fn webhook_number(params: &Params<'_>) -> Result<u32> {
     form::parse_numeric_param(params.required("number")?, "int")
 }
 
-/// Parameters: `name`, `url`, `secret`, `form` (`plain`, `dingtalk`, `feishu`, `wecom` or `slack`), `language` (`en`
-/// or `zh`), `on`, and `filter`, a JSON object with `kinds`, `namespaceId`, `groupName` and `dataId`.
+/// Parses a webhook's settings from the parameters `name`, `url`, `secret`, `form` (`plain`, `dingtalk`,
+/// `feishu`, `wecom` or `slack`), `language` (`en` or `zh`), `on`, and `filter`, a JSON object with `kinds`,
+/// `namespaceId`, `groupName` and `dataId`.
 fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
     let text = |name| params.get(name).map(str::to_owned);
     let form = params.get("form").map(|name| {
@@ -104,7 +105,8 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Resumes delivery after the server has stopped retrying. With `skip=true`, pending changes are skipped.
+/// Resumes webhook delivery after the server has stopped retrying. With `skip=true`, pending changes are
+/// skipped.
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
     let number = webhook_number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);

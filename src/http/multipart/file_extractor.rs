@@ -29,7 +29,7 @@ pub(in crate::http) struct FileExtractor {
     section: BodySection,
     /// Received bytes that were not processed yet.
     pending: Vec<u8>,
-    /// The body without its file.
+    /// The multipart body without the content of the uploaded file.
     rest: Vec<u8>,
 }
 
@@ -63,10 +63,10 @@ impl FileExtractor {
         self.pending.len() + self.rest.len()
     }
 
-    /// The body without its file.
+    /// Returns the multipart body without the content of the uploaded file.
     pub(in crate::http) fn finish(mut self, file: &mut Vec<u8>) -> Vec<u8> {
         match self.section {
-            // The body is incomplete. The parser of the rest will notice that its end is missing.
+            // The body is incomplete. The multipart parser will report that the closing delimiter is missing.
             BodySection::File => file.append(&mut self.pending),
             BodySection::Headers | BodySection::Field => self.rest.append(&mut self.pending),
         }

@@ -140,7 +140,7 @@ fn parts_round_trip_and_corruption_does_not_panic() {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         usize::try_from(state >> 33).expect("31 bits") % below
     };
-    // Fragments of delimiters, so that the contents resemble one.
+    // Field values are built from fragments of the multipart delimiter, so that they resemble it.
     let pieces = [
         "\r\n", "--", "--b", "\r\n--", "b", ";", "\"", "=", "名", "a", "\r", "\n", " ",
     ];

@@ -1,4 +1,4 @@
-//! `/v1/console/namespaces`.
+//! `/v1/console/namespaces`: namespace management in API v1.
 
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ impl NamespaceJson {
     }
 }
 
-/// Validates the characters and length of an ID. The Java server does this before anything else.
+/// Validates the characters and length of a namespace ID. The Java server does this before anything else.
 pub(super) fn check_id(id: Option<&str>) -> Result<()> {
     let illegal = |invalid: validate::ValidationError| Error::Illegal(invalid.to_string());
     id.map_or(Ok(()), validate::namespace_id).map_err(illegal)
@@ -110,7 +110,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// PUT: changes name and description.
+/// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let id = params.required("namespace")?.to_owned();

@@ -1,4 +1,4 @@
-//! `/v2/console/namespace`.
+//! `/v2/console/namespace`: namespace management in API v2.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v2/console/namespace/list" NamespaceRead  Log     V2 list;
 };
 
-/// GET: a namespace.
+/// GET: returns one namespace.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.services.namespaces.get(namespace_id_param(&call)?)?;
     call.reply(NamespaceJson::from(namespace))
@@ -42,7 +42,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(created, true)
 }
 
-/// PUT: changes name and description.
+/// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let form = NamespaceForm::read(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());

@@ -1,4 +1,4 @@
-//! `/v3/admin/core/namespace`, `/v3/console/core/namespace`.
+//! `/v3/admin/core/namespace`, `/v3/console/core/namespace`: namespace management in API v3.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ fn namespace_id_param(call: &Call<'_>) -> Result<String> {
         .ok_or(Error::missing_parameter("namespaceId"))
 }
 
-/// GET: a namespace.
+/// GET: returns one namespace.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.services.namespaces.get(&namespace_id_param(&call)?)?;
     call.reply(NamespaceJson::with_public_id(namespace))
@@ -52,7 +52,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
 }
 
-/// GET `/check`, `/exist`: whether an ID is taken. Tools get the number of namespaces with this ID instead.
+/// GET `/check`, `/exist`: whether a namespace ID is in use. The admin API returns the number of namespaces
+/// with this ID instead.
 fn exists(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.first_present(&[CUSTOM_ID_PARAM, "namespaceId"]);
     let name = if call.is_for_console() {
@@ -81,7 +82,8 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let (id, (name, description)) = (id.unwrap_or_default().to_owned(), name_and_description(&call)?);
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
-        // Nacos validates the names of this route elsewhere, with a different code.
+        // On this route, Nacos validates the namespace in a different layer, which returns a different error
+        // code.
         check_id(Some(id.trim()))?;
         validate::namespace_name(&name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     } else if is_too_long {
@@ -100,7 +102,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(created, true)
 }
 
-/// PUT: changes name and description.
+/// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let (id, (name, description)) = (namespace_id_param(&call)?, name_and_description(&call)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -123,7 +125,6 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Name and description in a request.
 fn name_and_description(call: &Call<'_>) -> Result<(String, String)> {
     let name = call.params.get("namespaceName");
     let name = name

@@ -33,7 +33,7 @@ pub(in crate::http) fn naming_rejection(
             .path_and_query()
             .map_or(path, |target| target.as_str());
         let mut limited = switches.limited_url_map.iter();
-        // Routes are also served without the prefix.
+        // Routes are also served without the `/nacos` prefix.
         let is_meant = |beginning: &str| {
             target.starts_with(beginning) || target.starts_with(strip_context_path(beginning))
         };

@@ -27,12 +27,12 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/admin/ns/instance/metadata/batch" NamingWrite Registry V3       delete;
 };
 
-/// PUT: adds metadata.
+/// PUT: adds metadata to the selected instances.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     patch_metadata(&call, MetadataPatch::Merge)
 }
 
-/// DELETE: removes metadata.
+/// DELETE: removes metadata from the selected instances.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     patch_metadata(&call, |metadata| {
         MetadataPatch::Remove(metadata.iter().map(|(name, _)| name.into()).collect())
@@ -124,7 +124,7 @@ fn selected_instances(params: &Params<'_>) -> Result<InstanceSelection> {
     let places: HashSet<Endpoint> = places.collect::<Result<_>>()?;
     Ok(InstanceSelection {
         kind,
-        // Without a list, the change applies to all instances.
+        // Without the `instances` parameter, the metadata change applies to all instances.
         endpoints: (!places.is_empty()).then_some(places),
     })
 }

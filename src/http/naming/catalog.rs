@@ -1,4 +1,4 @@
-//! `/v1/ns/catalog`: lists for consoles.
+//! `/v1/ns/catalog`: service and instance lists for web consoles.
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -160,7 +160,7 @@ struct ServiceRowJson<'a> {
     cluster_count: usize,
     ip_count: usize,
     healthy_instance_count: usize,
-    /// The flag is sent as a string in all API versions.
+    /// Whether the protection threshold is reached. Sent as a string in all API versions.
     trigger_flag: &'static str,
 }
 

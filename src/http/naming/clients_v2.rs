@@ -62,7 +62,8 @@ fn client_json(client: &NamingClientView) -> Value {
             let (ip, port) = id.rsplit_once(':').unwrap_or((id, ""));
             json!({"clientType": "ipPort", "clientIp": ip, "clientPort": port})
         }
-        // If the client's node does not respond, only the ID is known. It consists of time, address and port.
+        // If the client's node does not respond, only the connection ID is known. It consists of time,
+        // address and port.
         Some(None) => {
             let mut parts = id.split('_').skip(1);
             let (ip, port) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());

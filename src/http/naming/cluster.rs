@@ -1,4 +1,4 @@
-//! Settings of a cluster, such as its health checks.
+//! Settings of a service's cluster, such as its health checks.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/ns/service/cluster" NamingWrite Registry V3       update;
 };
 
-/// Changes the settings of a cluster, which need not have instances.
+/// Changes the settings of a service's cluster, which need not have instances.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let checker = params.get("healthChecker");

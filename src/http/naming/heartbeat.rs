@@ -31,7 +31,8 @@ const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
 /// Result code: the instance is unknown, and the client must register it.
 const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
 
-/// Handles a light or a full heartbeat. The response is the same object in all API versions.
+/// Handles a heartbeat with (full) or without (light) the instance's details. The response is the same object
+/// in all API versions.
 fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let service = call.service_key()?;
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn full_heartbeat_is_self_contained() {
+    fn full_heartbeat_needs_no_other_parameters() {
         let json =
             r#"{"ip":"10.0.0.2","port":81,"cluster":"c","weight":2,"metadata":{"a":"b"},"rt":1.5,"ak":null}"#;
         let (endpoint, full) = parse_heartbeat_query(&format!("ip=10.0.0.1&port=80&beat={json}")).unwrap();

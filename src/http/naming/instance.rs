@@ -45,7 +45,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v2/ns/instance/statuses/{key}" Checked     Registry V2       list_health_statuses;
 };
 
-/// GET `/list`: the most frequent request to the registry. Cached bytes are returned while nothing changes.
+/// GET `/list`: lists the instances of a service, the most frequent naming request. Cached bytes are returned
+/// while nothing changes.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     let clusters = match dialect {
@@ -217,7 +218,6 @@ fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The instance in a request.
 pub(super) fn requested_instance(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView)> {
     let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;

@@ -40,8 +40,8 @@ pub(super) struct InstanceJson<'a> {
     /// The ID generator. As in the Java server, it is omitted if the instance has metadata that does not set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     instance_id_generator: Option<&'a str>,
-    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only for
-    /// instances synced from that registry.
+    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only
+    /// for instances mirrored from that registry.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<&'a str>,
 }
@@ -84,7 +84,7 @@ impl<'a> InstanceJson<'a> {
 }
 
 impl InstanceJson<'_> {
-    /// The v3 format, which has no ID.
+    /// Removes the instance ID, which the API v3 format omits.
     pub(super) fn without_id(self) -> Self {
         InstanceJson {
             instance_id: None,
@@ -167,7 +167,7 @@ pub(super) fn selector_json(text: &str) -> Value {
     }
 }
 
-/// The health checker of a cluster as it was set.
+/// The health checker of a service's cluster as JSON, as it was configured.
 pub(super) fn health_checker_json(cluster: &ClusterMetadata) -> Value {
     let set = serde_json::from_str(&cluster.checker).ok();
     set.unwrap_or_else(|| serde_json::json!({"type": "TCP"}))

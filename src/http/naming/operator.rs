@@ -49,7 +49,7 @@ fn metrics(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| Ok(services.naming.subscribers.naming_metrics()))
 }
 
-/// GET `/switches`.
+/// GET `/switches`: returns the runtime switches of the naming module.
 fn get_switches(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(&**call.services.naming.registry.switches())
 }
@@ -120,8 +120,8 @@ fn client_address(params: &Params<'_>) -> Result<String> {
     Ok(format!("{}:{port}", ip.trim()))
 }
 
-/// GET `/servers`: the nodes in the format of version 1.2, with additional fields of earlier versions (from `servePort`
-/// on). With `healthy=true`, only responsive nodes.
+/// GET `/servers`: the nodes in the format of Nacos 1.2, with additional fields of earlier versions (from
+/// `servePort` on). With `healthy=true`, only responsive nodes.
 fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
     let healthy = flag_with_aliases(&call.params, &["healthy"]).unwrap_or(false);
     let services = Arc::clone(call.services);

@@ -49,7 +49,7 @@ pub(super) fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> 
     Ok(text)
 }
 
-/// A flag that has several names.
+/// Parses a boolean parameter that has several alternative names.
 pub(super) fn flag_with_aliases(params: &Params<'_>, names: &[&str]) -> Option<bool> {
     let mut texts = names.iter().filter_map(|name| params.get(name));
     texts.find(|text| !text.trim().is_empty()).map(parse_bool)

@@ -1,4 +1,4 @@
-//! Services, their names and their subscribers.
+//! Routes that manage services and list their names and subscribers.
 
 use std::sync::Arc;
 
@@ -263,7 +263,6 @@ impl<'a> SubscriberJson<'a> {
     }
 }
 
-/// GET `/selector/types`.
 fn selector_types(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(RestResult::ok(["label", "none"]))
 }

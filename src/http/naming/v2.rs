@@ -37,7 +37,6 @@ const PAGE_SIZE: i64 = 20;
 /// Maximum number of services in a page.
 const PAGE_SIZE_MAX: i64 = 500;
 
-/// GET `/instance`.
 fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
@@ -49,12 +48,12 @@ fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = instance::requested_instance(&call)?;
     call.reply(DetailJson {
         service_name: service.grouped_name(),
-        // API v2 has no ID here, as recorded from Nacos.
+        // Nacos omits the instance ID in API v2.
         shown: InstanceFieldsJson::new(None, &endpoint, &seen),
     })
 }
 
-/// POST `/service`: creates a service for the given kind of instances.
+/// POST `/service`: creates a service for ephemeral or persistent instances.
 fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let mut set =
@@ -73,7 +72,6 @@ fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// PUT `/service`.
 fn update_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let set = service::parse_service_settings(call.services, &call.params, protect_threshold(&call.params)?)?;
@@ -97,7 +95,6 @@ fn protect_threshold(params: &Params<'_>) -> Result<f64> {
     text.map_or(Ok(0.0), parse_number)
 }
 
-/// GET `/service`.
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let described = call.services.naming.registry.require_description(&service)?;
@@ -126,7 +123,6 @@ fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// GET `/service/list`.
 fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {

@@ -117,7 +117,6 @@ fn instance_json<'a>(
     shown.map(InstanceJson::without_id).collect()
 }
 
-/// GET `/instance`.
 fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = instance::requested_instance(&call)?;
     call.reply(InstanceJson::new(&service, &(endpoint, seen)).without_id())
@@ -154,7 +153,6 @@ fn service_not_found_reply(error: Error) -> Result<HandlerOutput> {
     }
 }
 
-/// GET `/instance/list`.
 fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     match matching_instances(&call)? {
         (service, Ok(found)) => {
@@ -165,7 +163,7 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-/// GET `/v3/console/ns/instance/list`.
+/// GET `/v3/console/ns/instance/list`: returns one page of a service's instances.
 fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let page = parse_page_v3(&call.params)?;
     match matching_instances(&call)? {
@@ -206,7 +204,7 @@ fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-/// A cluster (`ClusterInfo`).
+/// Renders a service's cluster in the Nacos format (`ClusterInfo`).
 fn cluster_json(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
     json!({
         "clusterName": name,
@@ -218,7 +216,6 @@ fn cluster_json(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
     })
 }
 
-/// GET `/service`.
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_with_spring_errors()?;
     let described = match call.services.naming.registry.describe(&service) {
@@ -254,7 +251,7 @@ struct ServiceViewJson<'a> {
     cluster_count: usize,
     ip_count: usize,
     healthy_instance_count: usize,
-    /// The flag is sent as a string in all API versions.
+    /// Whether the protection threshold is reached. Sent as a string in all API versions.
     trigger_flag: &'static str,
 }
 
@@ -386,7 +383,6 @@ fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// GET `/service/selector/types`.
 fn selector_types(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(["label", "none"])
 }

@@ -97,7 +97,7 @@ impl HttpAcceptor {
         }
     }
 
-    /// The next connection of a node that has started. Cancel safe.
+    /// Accepts the next connection, once the node has started. Cancel safe.
     pub(super) async fn accept(&mut self) -> io::Result<AcceptedHttpSocket> {
         tokio::select! {
             biased;
@@ -171,7 +171,7 @@ impl EarlyConnection {
     }
 }
 
-/// Whether these first bytes of a request are those of a probe.
+/// Whether the first bytes of a request identify it as a health probe.
 fn is_probe(head: &[u8]) -> bool {
     let head = String::from_utf8_lossy(head);
     let path = head.split([' ', '?']).nth(1).unwrap_or_default();

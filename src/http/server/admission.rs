@@ -62,7 +62,7 @@ pub(super) async fn wait_for_admission(
         .map_err(|error| Box::new(error_reply(call.route.dialect, &error)))
 }
 
-/// The client that a request is accounted to.
+/// Identifies the client that admission control charges a request to.
 pub(super) fn admission_client(request: &crate::http::request::Request) -> Client {
     Client {
         address: guard::trusted_client_ip(request),
@@ -87,7 +87,7 @@ fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
         method, path, access, ..
     } = *call.route;
     let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
-    // Without authentication there is no administrator, and a limit must still be removable.
+    // Without authentication there is no administrator, and a client rate limit must still be removable.
     if (access == Access::Open && is_probe.iter().any(|part| path.contains(part)))
         || path.ends_with("/rnacos/limits")
     {

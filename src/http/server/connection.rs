@@ -356,7 +356,8 @@ fn new_call<'a>(
     }
 }
 
-/// Writes the audit log entry, charges the client for the reply, and removes the body for a HEAD request.
+/// Writes the audit log entry, adds the cost of the response to the client's usage, and removes the body for
+/// a HEAD request.
 fn finish_request(
     services: &Services,
     route: &Route,

@@ -14,8 +14,8 @@ pub(in crate::http) const UPLOADS_MAX: usize = 4;
 /// Maximum length of a POST or PUT request line, in bytes. Old Python clients publish configs in the query. Longer
 /// lines get 414.
 pub(in crate::http) const LONG_LINE_BYTES_MAX: usize = 1 << 20;
-/// Length in bytes above which a POST or PUT request line needs special handling ([`super::wire`]). Other methods get
-/// 414 above 64 KiB, the limit of `http::Uri`.
+/// Length in bytes above which a POST or PUT request line has its query removed before hyper parses it
+/// ([`super::wire`]). Other methods get 414 above 64 KiB, the limit of `http::Uri`.
 pub(in crate::http) const SHORT_LINE_BYTES_MAX: usize = 48 << 10;
 /// Maximum number of long request lines that the process reads concurrently; they use up to 64 MiB. Additional ones get
 /// 503.

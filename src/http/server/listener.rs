@@ -89,8 +89,8 @@ pub async fn serve(
                 continue;
             }
         };
-        // Responses are sent in a single write. Without this option, the kernel could delay them until the client has
-        // acknowledged earlier data.
+        // Responses are sent in a single write. Without `TCP_NODELAY`, the kernel could delay them until the
+        // client has acknowledged earlier data.
         if socket.set_nodelay(true).is_err() {
             continue;
         }
@@ -181,7 +181,7 @@ impl OpenConnectionGuard {
             .ok_or_else(|| files.rejection_message())?;
         let connections_max = services.node.connections_max;
         let open = services.operation.metrics.http.connections.fetch_add(1, Relaxed);
-        // From here on the connection is counted, and dropping this value undoes it.
+        // From here on the connection is counted, and dropping this value decrements the count.
         let this = OpenConnectionGuard {
             services: Arc::clone(services),
             admission_slot: services.clients.admission.connection_slot(peer.ip()),
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn rejection_is_complete_response() {
+    fn static_rejections_are_valid_http_responses() {
         for response in [TOO_MANY_CONNECTIONS_RESPONSE, TLS_REQUIRED_RESPONSE] {
             assert_complete_response(response);
         }

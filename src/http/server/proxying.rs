@@ -6,7 +6,7 @@ use http::HeaderMap;
 
 use domain::model::Subnet;
 
-/// Information about the client of a request, apart from its connection.
+/// What forwarding headers and the list of trusted proxies say about the origin of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum ProxyInfo {
     /// No trusted proxies are configured. Forwarding headers are used but not trusted.
@@ -20,7 +20,7 @@ pub(in crate::http) enum ProxyInfo {
 }
 
 impl ProxyInfo {
-    /// Reads the headers of a request from `peer`.
+    /// Reads the forwarding headers of a request from `peer`.
     pub(in crate::http) fn from_headers(headers: &HeaderMap, peer: IpAddr, trusted: &[Subnet]) -> ProxyInfo {
         if trusted.is_empty() {
             return ProxyInfo::Unchecked;

@@ -43,7 +43,7 @@ pub(super) fn is_file_upload(route: Option<&Route>, headers: &HeaderMap) -> bool
         && declared_length(headers).is_none_or(|bytes| bytes > DISK_UPLOAD_THRESHOLD_BYTES)
 }
 
-/// Receives a body. Returns the form without the file, and the file.
+/// Receives a multipart body and writes its file to disk. Returns the form without the file, and the file.
 pub(super) async fn receive(
     services: &Services,
     mut body: Incoming,

@@ -50,7 +50,7 @@ static LONG_LINES_IN_PROGRESS: AtomicUsize = AtomicUsize::new(0);
 pub(in crate::http) enum LongQuery {
     /// Query of the request.
     Query(Bytes),
-    /// Longer than [`LONG_LINE_BYTES_MAX`].
+    /// The request line is longer than [`LONG_LINE_BYTES_MAX`].
     TooLong,
     /// [`LONG_LINES_MAX`] other long request lines are already being read.
     TooMany,
@@ -69,7 +69,8 @@ pub(in crate::http) struct HttpConnectionState {
     is_at_request_boundary: AtomicBool,
     /// True if a response was sent before the request body was read.
     unread: AtomicBool,
-    /// Start of the current phase, in milliseconds since the connection was accepted.
+    /// Start of the connection's current phase (`PHASE_*`), in milliseconds since the connection was
+    /// accepted.
     since_ms: AtomicU64,
     created: Instant,
     has_long_query: AtomicBool,
@@ -78,7 +79,7 @@ pub(in crate::http) struct HttpConnectionState {
 
 /// Phase: no byte of the next request has arrived.
 const PHASE_IDLE: u8 = 0;
-/// Phase: the head is being received.
+/// Phase: the request head is being received.
 const PHASE_READING_HEAD: u8 = 1;
 /// Phase: the request is being served.
 const PHASE_SERVING: u8 = 2;
@@ -98,7 +99,7 @@ impl HttpConnectionState {
         }
     }
 
-    /// Called when hyper has parsed a head.
+    /// Called when hyper has parsed a request head.
     pub(in crate::http) fn begin_request(&self) {
         if self.phase.swap(PHASE_SERVING, Relaxed) != PHASE_READING_HEAD {
             // The head was already in hyper's buffer, so the client uses pipelining.
@@ -211,7 +212,7 @@ impl<S> HttpSocketAdapter<S> {
         }
     }
 
-    /// Checks whether these bytes start a request whose line must be read here.
+    /// Checks whether these bytes start a request whose request line may be too long for hyper.
     fn detect_long_line(&mut self, fresh: &[u8]) -> Option<PartialRequestLine> {
         let exchange = &self.state;
         let first = match exchange.phase.load(Relaxed) {
@@ -239,7 +240,7 @@ impl<S> HttpSocketAdapter<S> {
         None
     }
 
-    /// Handles more bytes of a long line, or its end.
+    /// Handles more bytes of a long request line, or its end.
     fn advance_long_line(&mut self, mut line: PartialRequestLine) -> ReadMode {
         if line.end.is_none() {
             let end = line
@@ -374,7 +375,8 @@ impl<S: AsyncWrite + Unpin> HttpSocketAdapter<S> {
         self.replacement.is_some()
     }
 
-    /// Writes the replacement, then reports that hyper's `length` bytes were written.
+    /// Writes the response that replaces hyper's own error response, then reports that hyper's `length` bytes
+    /// were written.
     fn poll_replacement(&mut self, cx: &mut Context<'_>, length: usize) -> Poll<io::Result<usize>> {
         while let Some((response, written)) = &mut self.replacement
             && let Some(rest @ [_, ..]) = response.get(*written..)
@@ -449,12 +451,12 @@ struct PartialRequestLine {
     bytes: Vec<u8>,
     /// Number of bytes that were searched for the end of the line.
     searched: usize,
-    /// End of the line, once it was found.
+    /// Offset of the end of the request line, once it was found.
     end: Option<usize>,
     permit: Option<LongLinePermit>,
 }
 
-/// A permit to hold a long line in memory.
+/// A permit to hold a long request line in memory.
 #[derive(Debug)]
 struct LongLinePermit;
 
@@ -472,7 +474,7 @@ impl Drop for LongLinePermit {
     }
 }
 
-/// True for a POST or PUT whose line does not end within these bytes.
+/// True for a POST or PUT whose request line does not end within these bytes.
 fn is_start_of_long_line(bytes: &[u8]) -> bool {
     let method = [b"POST ".as_slice(), b"PUT "].iter().any(|method| {
         let common = method.len().min(bytes.len());
@@ -481,7 +483,7 @@ fn is_start_of_long_line(bytes: &[u8]) -> bool {
     method && !bytes.contains(&b'\n')
 }
 
-/// Length of the head at the start of `bytes`; 0 if it is incomplete.
+/// Length of the request head at the start of `bytes`; 0 if it is incomplete.
 fn head_length(bytes: &[u8]) -> u64 {
     const HEAD_TERMINATOR: &[u8] = b"\r\n\r\n";
     if bytes.ends_with(HEAD_TERMINATOR) && bytes.starts_with(b"GET ") {

@@ -23,7 +23,8 @@ pub(crate) fn load(dir: &Path) -> Result<KnownBoots, storage::StorageError> {
     ))
 }
 
-/// Writes the file after each change. Runs until its task is stopped.
+/// Writes the members' boot numbers (counts of process starts) to disk after each change. Runs until its task
+/// is stopped.
 pub(crate) async fn persist_on_change(starts: KnownBoots, dir: PathBuf) {
     let mut changes = starts.subscribe_to_changes();
     while changes.changed().await.is_ok() {

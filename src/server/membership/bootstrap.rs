@@ -28,13 +28,13 @@ use engine::shutdown::Shutdown;
 /// Timeout for the connection and handshake with one node.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Timeout for a response. A membership change takes up to 10 s.
+/// Timeout for another node's response. A membership change takes up to 10 s.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Delay between rounds of probing the configured nodes.
 const ROUND_DELAY: Duration = Duration::from_millis(300);
 
-/// Interval of log lines about missing nodes.
+/// Interval between log lines about configured nodes that have not responded.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The decision whether this node bootstraps or joins.
@@ -89,7 +89,7 @@ impl BootstrapListener {
         }
     }
 
-    /// Stops listening and returns the port.
+    /// Stops listening and returns the socket of the peer port.
     pub(crate) async fn close(self) -> anyhow::Result<Listener> {
         self.shutdown.begin();
         self.shutdown.wait_for_tasks(Duration::from_secs(1)).await;
@@ -132,8 +132,8 @@ pub(crate) async fn decide_bootstrap(
         if let Some(conflict) = conflict {
             return Ok(BootstrapDecision::Member(conflict.address));
         }
-        // Members of an existing cluster with a token try to connect to a missing member at least once a second, so
-        // this node would have noticed them.
+        // Members of an existing cluster with a cluster token try to connect to a missing member at least
+        // once a second, so this node would have noticed them.
         let has_listened = !token.is_set() || started.elapsed() >= BOOTSTRAP_PEER_WAIT;
         if waits_for.is_empty() && is_first && may_found && has_listened {
             return Ok(BootstrapDecision::Founder);
@@ -196,8 +196,9 @@ fn joining_node_identity(settings: &settings::Cluster) -> Identity {
     }
 }
 
-/// Removes the previous incarnation of this node from the cluster, if it is a member with the same address as this
-/// node: it can no longer run, and its data is lost. The leader rejects this if no majority would remain.
+/// Removes the previous incarnation of this node (the member with its ID and its lost data directory) from
+/// the cluster, if it is a member with the same address as this node: it can no longer run, and its data is
+/// lost. The leader rejects this if no majority would remain.
 ///
 /// # Errors
 /// No member applied the change within the join timeout. The next start retries.

@@ -15,10 +15,10 @@ use engine::cluster::{CallerKind, ClusterToken, Credentials, ExpectedPeer, Ident
 use engine::consensus::Handle;
 use engine::settings::Cluster;
 
-/// Interval between checks.
+/// Interval between checks for a cluster ID mismatch.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Delay before the first check, to allow time for a leader election.
+/// Delay before the first cluster ID check, to allow time for a leader election.
 const FIRST_CHECK_DELAY: Duration = Duration::from_secs(3);
 
 /// Timeout for connecting to one node.
@@ -89,7 +89,7 @@ fn is_member(configuration: &Configuration, address: &str) -> bool {
         .any(|member| address::same_host_and_port(&member.address, address))
 }
 
-/// The cluster of the node at this address; `None` if it does not respond or has none yet.
+/// The cluster ID of the node at this address; `None` if it does not respond or has none yet.
 async fn query_cluster_id(address: &str, credentials: &Credentials) -> Option<ClusterId> {
     let client = PeerClient::connect(address, credentials, ExpectedPeer::default(), CONNECT_TIMEOUT).await;
     client.ok()?.server_identity().identity.cluster_id

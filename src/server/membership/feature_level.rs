@@ -22,16 +22,18 @@ use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
 
-/// Interval between checks. It only affects how soon new features become available.
+/// Interval between checks whether the feature level can be raised. It only affects how soon new features
+/// become available.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Check interval right after startup. Tools that set up a new server use new features as soon as it is ready.
+/// Interval between feature level checks right after startup. Tools that set up a new server use new features
+/// as soon as it is ready.
 const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Duration of the startup phase, after which the node checks less often.
+/// Duration of the startup phase, after which the node checks the feature level less often.
 const STARTUP_PHASE: Duration = Duration::from_secs(10);
 
-/// Timeout for applying the command. When it expires, the next check retries.
+/// Timeout for applying the command that raises the feature level. When it expires, the next check retries.
 const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The highest feature level that this node allows: the level that its binary supports, or the operator's
@@ -49,8 +51,8 @@ pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
     held
 }
 
-/// Raises the level when possible. Runs until its task is stopped. `supported` is the highest level that this node
-/// allows.
+/// Raises the cluster's feature level once all members support a higher one. Runs until its task is stopped.
+/// `supported` is the highest level that this node allows.
 pub(crate) async fn raise_feature_level(
     handle: Handle,
     reader: Arc<Reader>,
@@ -87,8 +89,8 @@ pub(crate) async fn raise_feature_level(
     }
 }
 
-/// The level supported by all members. `None` if this node is not the leader, if a member is unresponsive or has not
-/// connected yet, or if a membership change is in progress.
+/// The highest feature level supported by all members. `None` if this node is not the leader, if a member is
+/// unresponsive or has not connected yet, or if a membership change is in progress.
 fn common_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
     let configuration = &status.raft.configuration;
     if !status.leads() || configuration.is_joint() {
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn raise_requires_leader_and_all_members() {
+    fn raising_level_requires_leader_and_all_members() {
         let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 2)));
         connect_peer(&peers, 2, 2, 2);
         connect_peer(&peers, 3, 3, 2);

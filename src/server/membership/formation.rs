@@ -23,7 +23,7 @@ use engine::{platform, settings};
 /// list it. Members try to connect to an unreachable member at least once a second.
 pub(crate) const BOOTSTRAP_PEER_WAIT: Duration = Duration::from_secs(5);
 
-/// Timeout for joining. The other nodes may also be starting.
+/// Timeout for joining a cluster. The other nodes may also be starting.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout for one join attempt: connection, handshake, and the leader's commit of the change.
@@ -65,7 +65,7 @@ pub(crate) enum FormationPlan {
     },
 }
 
-/// Decides what to do, based on the directory and the settings. Changes nothing.
+/// Decides whether to open the data directory, bootstrap a cluster or join one. Changes nothing.
 ///
 /// # Errors
 /// The directory belongs to another node, or the settings do not say what to do with an empty directory.
@@ -125,7 +125,7 @@ pub(crate) fn plan_formation(dir: &DataDir, settings: &settings::Cluster) -> any
 pub(crate) const CLUSTER_REQUIRES_LINUX_MESSAGE: &str = "on Windows and macOS, rnacos runs as a single node for development: run the nodes \
      of a cluster on Linux or in containers";
 
-/// On a development-only platform, logs a notice and rejects a plan that involves other nodes.
+/// On a development-only platform, logs a notice and refuses to form a multi-node cluster.
 pub(crate) fn check_platform(plan: FormationPlan) -> anyhow::Result<()> {
     if platform::IS_PRODUCTION_PLATFORM {
         return Ok(());
@@ -207,9 +207,9 @@ pub(crate) fn conflict_message(conflict: &BootstrapConflict, node: u64) -> Strin
 /// A node that is joining a cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct JoiningNode {
-    /// Random incarnation for this data directory.
+    /// Random ID that distinguishes this data directory from earlier ones with the same node ID.
     pub(crate) incarnation: Incarnation,
-    /// Whether the directory already contains the incarnation, from an earlier attempt.
+    /// Whether an earlier join attempt has already stored the incarnation ID in the data directory.
     pub(crate) is_resumed: bool,
     /// Address of a member found by querying the other nodes; `None` to use the configured one.
     pub(crate) member_address: Option<String>,
@@ -296,7 +296,7 @@ pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
     }
 }
 
-/// Retries the request until the leader has added `member`. Returns the cluster ID.
+/// Retries the join request until the leader has added `member`. Returns the cluster ID.
 async fn request_join(
     join_address: &str,
     token: &ClusterToken,
@@ -353,8 +353,8 @@ async fn request_join(
             next_log = clock::now() + LOG_INTERVAL;
             tracing::warn!(
                 obstacle,
-                "not joined yet, retrying for up to {} s: check that a member is running at {address} and that \
-                 RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000)",
+                "this node has not joined yet, retrying for up to {} s: check that a member is running at \
+                 {address} and that RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000)",
                 JOIN_TIMEOUT.as_secs()
             );
         }

@@ -31,7 +31,7 @@ pub(crate) struct PeerConnections {
 }
 
 impl PeerConnections {
-    /// Prepares the connections of a node with this data directory. They close with `network`.
+    /// Sets up the connections to other nodes. They close when the shutdown signal `network` is triggered.
     pub(crate) fn new(
         settings: &Settings,
         token: ClusterToken,
@@ -77,7 +77,8 @@ impl PeerConnections {
         }
     }
 
-    /// Connects the registry with those of other nodes. Returns the server that handles peers on the gRPC port.
+    /// Connects the service registry with the registries of other nodes. Returns the server that handles
+    /// peers on the gRPC port.
     pub(crate) fn connect(&self, registry: &Arc<Discovery>) -> Arc<PeerServer> {
         let links = Links::new(
             &self.transport,

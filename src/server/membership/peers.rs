@@ -42,7 +42,7 @@ pub(crate) struct BootstrapConflict {
     pub(crate) cluster_id: ClusterId,
     /// The node that reported the conflict.
     pub(crate) reported_by: NodeId,
-    /// Address of that node.
+    /// Address of the node that reported the conflict.
     pub(crate) address: String,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct PeerHandler {
     /// The latest boot number (the count of process starts) that members have seen for this data directory, if it is
     /// higher than the current one.
     stale_data_dir: watch::Sender<Option<Boot>>,
-    /// Report of a node that has left this cluster and now has a cluster of its own.
+    /// Warning that a peer has left this cluster through disaster recovery and now has a cluster of its own.
     recovered_peer_warning: OnceLock<String>,
     /// The quarantined logs in `aside/`. They only change at startup.
     quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
@@ -131,15 +131,15 @@ impl PeerHandler {
         self.stale_data_dir.subscribe()
     }
 
-    /// This node's cluster.
+    /// The ID of this node's cluster.
     pub(crate) fn cluster_id(&self) -> Option<ClusterId> {
         self.local.get().cluster_id
     }
 
-    /// Records that `member`, a member of some cluster, has connected to this node's address, so that cluster lists
-    /// this address or node ID. Bootstrapping another cluster would split it. A node that is already part of a cluster
-    /// ignores this: the address may have belonged to another node before, or the caller may have been left behind by a
-    /// recovery.
+    /// Records that `member`, a member of some cluster, has connected to this node's address, so that cluster
+    /// lists this address or node ID. Bootstrapping another cluster would split it. A node that is already
+    /// part of a cluster ignores this: the address may have belonged to another node before, or the caller
+    /// may have been excluded by a disaster recovery.
     fn record_conflict(&self, member: &PeerIdentity) {
         let is_forming = self.local.get().cluster_id.is_none();
         if let (CallerKind::Member, Some(cluster_id), true) =
@@ -203,7 +203,7 @@ impl PeerHandler {
         }
     }
 
-    /// Sets the logs in `aside/`, for `rnacos cluster status`.
+    /// Sets the list of quarantined Raft logs in `aside/`, for `rnacos cluster status`.
     pub(crate) fn set_quarantined_logs(&self, logs: Vec<storage::recover::QuarantinedLog>) {
         self.quarantined_logs.get_or_init(|| logs);
     }

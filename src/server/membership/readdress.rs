@@ -7,10 +7,10 @@ use raft::{Change, Member};
 use engine::cluster::{Call, CallRejectionReason, CallReply, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
-/// Delay between attempts.
+/// Delay between attempts to update this node's address in the membership.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Timeout for one attempt.
+/// Timeout for one attempt to update this node's address in the membership.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Proposes `address` as the new address of this node whenever the membership has a different one. Never returns,

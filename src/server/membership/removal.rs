@@ -24,11 +24,13 @@ use tokio::sync::watch;
 use engine::cluster::{Call, CallReply, StatusReport, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
-/// Interval between checks. An ordinary election takes less time.
+/// Interval between checks whether this node was removed from the cluster. An ordinary election takes less
+/// time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1_500);
 
-/// Interval for a node that has not had a leader since it started. A member hears from the leader within two heartbeats
-/// after its first connection. A node that was removed while it was stopped should not serve outdated data for long.
+/// Interval between removal checks for a node that has not had a leader since it started. A member hears from
+/// the leader within two heartbeats after its first connection. A node that was removed while it was stopped
+/// should not serve outdated data for long.
 const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Timeout for querying one member.
@@ -55,7 +57,7 @@ impl fmt::Display for Removal {
     }
 }
 
-/// Result of the first check: a leader that does not list this node.
+/// An unconfirmed removal: a leader reported a membership without this node, which may not be committed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RemovalObservation {
     leader: NodeId,
@@ -63,7 +65,8 @@ struct RemovalObservation {
     last: Index,
 }
 
-/// Checks until this node is found to be removed. Reports this once through `removal`.
+/// Polls the other members until this node is found to be removed from the cluster. Reports this once through
+/// `removal`.
 pub(crate) async fn watch_for_removal(
     handle: Handle,
     transport: Transport,

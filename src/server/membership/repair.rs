@@ -16,30 +16,31 @@ use domain::state::Reader;
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval at which a corrupt member queries the others.
+/// Interval at which a member with a corrupt table checks whether it may start its repair.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Number of consecutive checks that must allow the repair, so that two members that find corruption at the same time
 /// see each other.
 const CONSECUTIVE_CHECKS_MIN: u32 = 2;
 
-/// Number of consecutive checks required while a voter is unresponsive. It may be restarting for its own repair.
+/// Number of consecutive checks that must allow the repair while a voter is unresponsive. It may be
+/// restarting for its own repair.
 const CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE: u32 = 15;
 
-/// Timeout for a corrupt leader to transfer leadership.
+/// Timeout for a leader with a corrupt table to transfer leadership.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The next action of a corrupt member.
+/// The next action of a member with a corrupt table.
 #[derive(Debug, PartialEq, Eq)]
 enum RepairStep {
     Wait,
     /// The leader transfers leadership to this member.
     TransferLeadership(NodeId),
-    /// Repair, once this many consecutive checks have allowed it.
+    /// Repair the corrupt tables, once this many consecutive checks have allowed it.
     Repair(u32),
 }
 
-/// Sets `is_due` when this node must repair itself. Runs until its task is stopped.
+/// Sets `is_due` when this node must repair its corrupt tables. Runs until its task is stopped.
 pub(crate) async fn watch_for_corruption(
     cluster: Arc<Cluster>,
     handle: Handle,
@@ -94,8 +95,8 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> R
     let Some(leader) = leader else {
         return RepairStep::Wait;
     };
-    // The leader hands over even if the other members are not a majority: a new member needs a leader with
-    // intact tables.
+    // The leader transfers leadership even if the other members are not a majority: a new member needs a
+    // leader with intact tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
         return intact.map_or(RepairStep::Wait, |member| {
@@ -122,8 +123,8 @@ mod tests {
     use super::*;
     use crate::service::cluster::members::DataDirState;
 
-    /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
-    /// (unresponsive). The leader's letter is upper case.
+    /// Returns the repair step for a cluster described by one letter per member, starting at node 1: intact,
+    /// damaged, damaged and full, catching up, silent (unresponsive). The leader's letter is upper case.
     fn next_step_for(letters: &str, here: u64) -> RepairStep {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn repair_requires_other_majority_and_intact_leader() {
+    fn repair_requires_quorum_without_this_node_and_intact_leader() {
         assert_eq!(
             next_step_for("Idi", 2),
             RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)

@@ -16,13 +16,13 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::settings;
 
-/// Interval between checks until setup is complete.
+/// Interval between checks until the token secret and the first administrator exist.
 const SETUP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Interval between checks of the token secrets in normal operation.
 const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timeout for applying a change. When it expires, the next check retries.
+/// Timeout for applying an access control change. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepares access control, and maintains the token secrets until its task is stopped.
@@ -47,8 +47,9 @@ pub(crate) async fn prepare_access_control(
     );
 }
 
-/// Makes the leader store a secret and create the first administrator, as soon as the feature level of the cluster
-/// allows it. While there is no administrator, every node logs the set-up code. Returns when everything exists.
+/// Makes the leader store a token signing secret and create the first administrator, as soon as the feature
+/// level of the cluster allows it. While there is no administrator, every node logs the set-up code. Returns
+/// when everything exists.
 async fn run_initial_setup(
     handle: &Handle,
     reader: &Reader,
@@ -107,20 +108,17 @@ fn log_getting_started(access: &Access, url: &str) {
              '{url}/nacos/v1/auth/users/admin' -d 'setupCode={code}' -d 'password=...'"
         );
     }
-    let applications = match access.requires_auth(ApiArea::Applications) {
-        true => "required for applications",
-        false => "not required for applications",
-    };
-    let console = match access.requires_auth(ApiArea::Access) {
-        true => "required for the console",
-        false => "not required for the console",
-    };
+    let [console, applications] =
+        [ApiArea::Access, ApiArea::Applications].map(|area| match access.requires_auth(area) {
+            true => "required",
+            false => "not required",
+        });
     tracing::info!("console:    {url}");
-    // Without authentication, the console does not ask for the code.
+    // Without authentication, the console does not ask for the setup code.
     if let Some(code) = code.filter(|_| access.needs_first_administrator()) {
         tracing::info!("setup code: {code}");
     }
-    tracing::info!("logins:     {console}, {applications}");
+    tracing::info!("logins:     {console} for the console, {applications} for applications");
 }
 
 /// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.
@@ -199,7 +197,7 @@ async fn maintain_secrets(
     }
 }
 
-/// Returns whether the change was applied.
+/// Proposes an access control change and returns whether it was applied.
 async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) -> bool {
     let author = Author {
         now_ms: clock::wall_ms(),
@@ -217,7 +215,7 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) ->
     false
 }
 
-/// 32 random bytes in base64, the form also used in the settings.
+/// Generates a token signing secret: 32 random bytes in base64, the form also used in the settings.
 fn new_secret() -> String {
     domain::access::encode_base64(&rand::random::<[u8; 32]>())
 }

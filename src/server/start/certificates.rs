@@ -21,7 +21,7 @@ pub(crate) struct Certificates {
 }
 
 impl Certificates {
-    /// Loads the files according to the settings.
+    /// Loads the certificate and key files that the settings name.
     pub(crate) async fn load(settings: &Settings) -> anyhow::Result<Certificates> {
         let network = &settings.network;
         let data_dir = settings.storage.dir.clone();
@@ -75,11 +75,12 @@ impl Certificates {
         self.grpc.iter().chain(&self.http).cloned().collect()
     }
 
-    /// Reloads the files when they change, and stores copies of valid ones in the data directory, which must exist.
+    /// Reloads the certificate files when they change, and stores copies of valid ones in the data directory,
+    /// which must exist.
     pub(crate) fn watch_for_changes(&self, shutdown: &Shutdown) {
         let ports = self.clone();
         shutdown.spawn_until_shutdown(async move {
-            // A failure is logged where it occurs.
+            // The result is ignored, because `store_fallback_copies` logs its own failures.
             let _done = run_blocking(move || ports.store_fallback_copies()).await;
         });
         for tls in self.distinct_tls_configs() {

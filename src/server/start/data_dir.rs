@@ -133,7 +133,8 @@ async fn listen_before_bootstrap(
     }
 }
 
-/// Opens the directory and loads its state. A member replaces a state that is too corrupt to be loaded.
+/// Opens the data directory and loads its state. A member of a multi-node cluster rebuilds a state that is
+/// too corrupt to be loaded.
 pub(crate) async fn load(
     dir: DataDir,
     settings: &Settings,
@@ -154,7 +155,7 @@ pub(crate) async fn load(
     }
 }
 
-/// Locks the directory of a server that this process has just stopped.
+/// Locks the data directory of a server that this process has just stopped.
 pub(crate) async fn relock(settings: &Settings) -> anyhow::Result<DataDir> {
     let deadline = clock::now() + LOCK_RELEASE_TIMEOUT;
     loop {
@@ -167,7 +168,7 @@ pub(crate) async fn relock(settings: &Settings) -> anyhow::Result<DataDir> {
     }
 }
 
-/// Opens the directory and logs what it contains. See [`storage::Options::repairs_state`].
+/// Opens the data directory and logs what it contains. See [`storage::Options::repairs_state`].
 pub(crate) async fn open(
     directory: DataDir,
     settings: &Settings,

@@ -1,5 +1,5 @@
-//! Connects the registry with the rest of the server. It is opened together with the data directory and gets the
-//! members from the raft configuration.
+//! Connects the service registry with the rest of the server. It is opened together with the data directory
+//! and gets the members from the raft configuration.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use engine::discovery::{Discovery, DiscoveryParts, RegistryEventCallback, Respon
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 
-/// Opens the registry of this node.
+/// Opens the service registry of this node.
 pub(crate) async fn open(
     node: NodeId,
     data_dir: PathBuf,
@@ -44,8 +44,8 @@ pub(crate) async fn open(
     Ok(run_blocking(move || Discovery::open(parts)).await??)
 }
 
-/// Reports registry changes to UDP and gRPC subscribers, to the list of lost services, and to the sync with a remote
-/// registry.
+/// Reports registry changes to UDP and gRPC subscribers, to the tracker of services that lost all instances,
+/// and to the sync with a remote registry.
 pub(crate) fn notify_observers(
     udp: Arc<UdpPush>,
     grpc: Arc<NamingPush>,
@@ -60,7 +60,7 @@ pub(crate) fn notify_observers(
     })
 }
 
-/// Passes replicated changes of naming to the registry. Called on the applier's thread, in log order.
+/// Passes replicated naming changes to the service registry. Called on the Raft apply thread, in log order.
 pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
     let mut changes = Vec::new();
     for event in events {
@@ -81,7 +81,8 @@ pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
     }
 }
 
-/// Passes the members to the registry, at startup and after each change. Runs until its task is stopped.
+/// Passes the cluster members to the service registry, at startup and after each change. Runs until its task
+/// is stopped.
 pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
     let mut statuses = handle.status_changes();
     let mut known = BTreeSet::new();

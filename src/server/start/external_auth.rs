@@ -6,7 +6,7 @@ use crate::server::run_blocking;
 use crate::service::access::external_accounts::ExternalAuthenticator;
 use engine::settings::{Company, Proxy};
 
-/// Reads the files specified in the settings.
+/// Sets up SSO and LDAP login, and reads the files that their settings name.
 ///
 /// # Errors
 /// One of the files is unusable. The server then does not start, because it would reject all external accounts.

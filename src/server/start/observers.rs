@@ -39,16 +39,16 @@ pub(crate) struct Observers {
     pub(crate) lost_services: Arc<LostServices>,
     /// Wakes the task that syncs with a remote registry.
     pub(crate) sync_changes: Arc<LocalChanges>,
-    /// Runtime switches.
+    /// The Nacos runtime switches of the naming module.
     pub(crate) switches: Arc<SwitchStore>,
-    /// Wakes the tasks of webhooks.
+    /// Wakes the webhook delivery tasks.
     pub(crate) hooks: Arc<WebhookWaker>,
     pub(crate) locks: Arc<AppliedLocks>,
     /// Wakes the task that publishes scheduled proposals.
     pub(crate) schedules: Arc<ScheduleWaker>,
     /// MCP servers by name.
     pub(crate) mcp_servers: Arc<McpIndex>,
-    /// Prompts and skills.
+    /// Index of AI prompts and skills.
     pub(crate) resources: Arc<AiResourceIndex>,
     /// Health checks of persistent instances.
     pub(crate) checks: HealthCheckRunner,
@@ -60,7 +60,7 @@ pub(crate) struct Observers {
 }
 
 impl Observers {
-    /// Loads the data that each component needs from the state.
+    /// Loads the data that each observer needs from the replicated state.
     pub(crate) async fn open(
         node: NodeId,
         settings: &Settings,
@@ -111,7 +111,7 @@ impl Observers {
         })
     }
 
-    /// Reports state changes to all components, in this order. Called on the applier's thread, in log order.
+    /// Reports state changes to all observers, in this order. Called on the Raft apply thread, in log order.
     pub(crate) fn on_change(&self) -> Box<dyn FnMut(Vec<Event>) + Send> {
         let parts = self.clone();
         Box::new(move |events| {
@@ -138,7 +138,7 @@ impl Observers {
         }));
     }
 
-    /// Starts the tasks of all components. They stop with `node`.
+    /// Starts the background tasks of all observers. They stop when the shutdown signal `node` is triggered.
     pub(crate) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
         node.spawn_until_shutdown(Arc::clone(&self.config_push).run());
         self.checks.clone().start(handle.clone(), node);

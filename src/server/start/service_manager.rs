@@ -6,21 +6,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use engine::platform::{self, ServiceState};
 use engine::shutdown::Shutdown;
 
-/// Reports that the server is ready, and from then on that it is alive.
+/// Notifies systemd that the server is ready, and from then on that it is alive.
 pub(crate) fn notify_ready() {
     notify(ServiceState::Ready);
     feed_watchdog();
 }
 
-/// Reports that the server is stopping.
+/// Notifies systemd that the server is stopping.
 pub(crate) fn notify_stopping() {
     notify(ServiceState::Stopping);
 }
 
 /// Reports regularly that the process is alive, twice as often as required, if a watchdog is configured.
 ///
-/// The task lives as long as the runtime, because a repair restarts the server within the process. It runs alongside
-/// the core's loop, so it stops reporting if the runtime is blocked.
+/// The task lives as long as the runtime, because a repair restarts the server within the process. It runs
+/// alongside the Raft event loop, so it stops reporting if the runtime is blocked.
 fn feed_watchdog() {
     static IS_RUNNING: AtomicBool = AtomicBool::new(false);
     struct WatchdogTaskGuard;

@@ -65,7 +65,6 @@ pub(crate) struct ServiceBuildContext<'a> {
     pub(crate) stopping: &'a Shutdown,
 }
 
-/// Builds the services.
 pub(crate) fn build_services(
     from: &ServiceBuildContext<'_>,
     company: ExternalAuthenticator,
@@ -286,8 +285,9 @@ fn build_ai_registry(
     )
 }
 
-/// Starts the tasks of the services. They stop when clients must be disconnected. `committed` is the index that this
-/// node knew to be committed at startup. The result becomes true when this node must repair itself.
+/// Starts the tasks of the services. They stop when clients must be disconnected. `committed` is the index
+/// that this node knew to be committed at startup. The result becomes true when this node must repair its
+/// corrupt tables.
 pub(crate) async fn start_service_tasks(
     services: &Arc<Services>,
     from: &ServiceBuildContext<'_>,

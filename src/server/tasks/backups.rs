@@ -20,7 +20,7 @@ use engine::settings::Backups as Plan;
 /// Interval between checks for a due backup.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Retry delay after a failure.
+/// Retry delay after a failed backup.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// The last backup counts as future-dated if it is ahead by more than this. Smaller clock corrections are normal.
@@ -117,7 +117,8 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
         }
     };
     let mut found: Vec<BackupFileEntry> = paths.map(|entry| entry.path()).filter_map(open).collect();
-    // Backups at the same position have the same content. Of those, future-dated ones are deleted first.
+    // Backups at the same Raft log position have the same content. Of those, future-dated ones are deleted
+    // first.
     let future_ms = clock::wall_ms().saturating_add(CLOCK_TOLERANCE_MS);
     found.sort_by_key(|BackupFileEntry { manifest, .. }| {
         (

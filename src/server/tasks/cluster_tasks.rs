@@ -14,7 +14,8 @@ use engine::consensus::Handle;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
-/// Starts the tasks, which stop with `node`. Returns a receiver that reports if this node is removed from the cluster.
+/// Starts the cluster's background tasks, which stop on the shutdown signal `node`. Returns a receiver that
+/// reports if this node is removed from the cluster.
 pub(crate) fn start(
     settings: &Settings,
     connections: &PeerConnections,

@@ -1,5 +1,6 @@
-//! Connects the health checks of persistent instances with the server. The applier reports changes of the instances,
-//! the registry decides which services this node checks, and the results are written to the log.
+//! Connects the health checks of persistent instances with the server. The Raft apply thread reports changes
+//! of the instances, the registry decides which services this node checks, and the results are written to the
+//! Raft log.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,7 +14,8 @@ use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParts, 
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
-/// Timeout for applying a result. When it expires, the next check reports the result again.
+/// Timeout for applying a health check result through Raft. When it expires, the next check reports the
+/// result again.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The health checks of persistent instances. They can write results once the Raft core has started.
@@ -65,7 +67,7 @@ impl HealthCheckRunner {
         Arc::clone(&self.probes)
     }
 
-    /// Updates the instances after replicated changes. Called on the applier's thread, in log order.
+    /// Updates the instances after replicated changes. Called on the Raft apply thread, in log order.
     pub(crate) fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -87,7 +89,6 @@ impl HealthCheckRunner {
         }
     }
 
-    /// Starts the checks.
     pub(crate) fn start(self, handle: Handle, node: &Shutdown) {
         let _first = self.log.set(handle);
         node.spawn_until_shutdown(self.probes.run());

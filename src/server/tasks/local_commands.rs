@@ -11,10 +11,10 @@ use engine::error::Error;
 use engine::local_command::{DirectoryWatcher, LocalCommand, LocalResponse, NodeAddress};
 use engine::settings::Settings;
 
-/// Retry delay after a request could not be executed.
+/// Retry delay after a request from a local CLI command could not be executed.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Executes requests until the server stops.
+/// Executes the requests of local CLI commands until the server stops.
 pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     let arrivals = match DirectoryWatcher::new(&dir) {
         Ok(arrivals) => arrivals,

@@ -1,4 +1,5 @@
-//! Expires lock leases, queued waiters and unclaimed lock offers through Raft commands.
+//! Expires lock leases, queued waiters and locks reserved for a waiter that never acquired them, through Raft
+//! commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +11,11 @@ use domain::state::{Command, LOCK_EXPIRIES_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval between checks, which is also the maximum delay after a lease has expired.
+/// Interval between checks for expired lock leases, which is also the maximum delay after a lease has
+/// expired.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Timeout for applying a command. When it expires, the next check retries.
+/// Timeout for applying a lock expiry command. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Releases expired leases. Runs until its task is stopped.

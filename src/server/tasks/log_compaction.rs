@@ -9,7 +9,7 @@ use raft::DiskSpaceLevel;
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval at which the clock is read.
+/// Interval between checks whether a Raft log compaction is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delay from startup to the first log compaction.

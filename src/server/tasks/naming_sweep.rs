@@ -1,6 +1,6 @@
-//! Removes the settings of services that have been empty for a minute, and the overrides of instances that have been
-//! gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with logged commands that
-//! skip everything changed in the meantime.
+//! Removes the settings of services that have been empty for a minute, and the overrides of instances that
+//! have been gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with Raft
+//! commands that skip everything changed in the meantime.
 //!
 //! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
 //! later. The same command ends that exemption.
@@ -19,18 +19,20 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::{Discovery, Readiness};
 
-/// Interval between checks.
+/// Interval between scans for unused service settings and instance overrides.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How long unused settings are kept, in milliseconds (Nacos: `empty-service.expired-time`).
+/// How long the settings of an empty service are kept, in milliseconds (Nacos: `empty-service.expired-time`).
 const UNUSED_RETENTION_MS: u64 = 60_000;
-/// Timeout for applying a removal. When it expires, the next check retries.
+/// Timeout for applying the removal of unused service settings. When it expires, the next check retries.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Number of services, and of instances, in one command. Each service costs the applier three scans, and writes wait meanwhile.
+/// Number of services, and of instances, in one cleanup command. Each service costs the Raft apply thread
+/// three scans, and writes wait meanwhile.
 const SWEEP_BATCH_SIZE: usize = 64;
 /// Number of registry lookups per lock acquisition.
 const LOOKUP_BATCH_SIZE: usize = 256;
 
-/// Unused items, with the time at which they became unused and the log index of their last change.
+/// Unused service settings or instance overrides, with the time at which they became unused and the log index
+/// of their last change.
 #[derive(Debug)]
 struct IdleTracker<T>(HashMap<T, (u64, Index)>);
 
@@ -59,7 +61,8 @@ impl<T: Clone + Eq + Hash> IdleTracker<T> {
     }
 }
 
-/// Removes unused settings. Runs until its task is stopped. With `keep_services`, only instance overrides are removed.
+/// Removes unused service settings and instance overrides. Runs until its task is stopped. With
+/// `keep_services`, only instance overrides are removed.
 pub(crate) async fn sweep(
     handle: Handle,
     reader: Arc<Reader>,
@@ -103,9 +106,9 @@ type RemovedInstanceOverrides = Vec<((ServiceKey, Endpoint), Index)>;
 
 /// Service settings and instance overrides that may need cleanup.
 struct SweepCandidates {
-    /// Services with settings but no instances, except those that await their first instance.
+    /// Services with settings but no instances, except imported services that await their first instance.
     empty: ServicesWithLogIndex,
-    /// Services that were awaiting their first instance and now have one.
+    /// Imported services that were awaiting their first instance and now have one.
     populated: ServicesWithLogIndex,
     /// Operator overrides whose instance no longer exists.
     orphaned_overrides: RemovedInstanceOverrides,
@@ -135,8 +138,8 @@ fn find_sweep_candidates(
     }
     let mut orphaned_overrides = Vec::new();
     let mut overridden = reader.naming_overrides()?;
-    // Overrides with an end time belong to machines under maintenance. These may be down for a long time, and must not
-    // receive traffic as soon as they return.
+    // Instance overrides with an end time belong to machines under maintenance. These may be down for a long
+    // time, and must not receive traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
     for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {

@@ -8,7 +8,8 @@ use std::path::Path;
 /// Size of the quarantine directory at which a warning is logged.
 pub(crate) const WARNING_THRESHOLD_BYTES: u64 = 1 << 30;
 
-/// Maximum number of files counted, so that startup is not delayed. A larger directory always causes the warning.
+/// Maximum number of quarantined files counted, so that startup is not delayed. A larger directory always
+/// causes the warning.
 const FILES_MAX: usize = 100_000;
 
 /// Total size of the files in `aside/` of this data directory. 0 if it does not exist or cannot be read.

@@ -1,5 +1,5 @@
-//! Discards the oldest history while writes are rejected because data volumes are nearly full. Even deleting a config
-//! frees no space until its content has left the history.
+//! Discards the oldest config history while writes are rejected because data volumes are nearly full. Even
+//! deleting a config frees no space until its content has left the history.
 //!
 //! This is the last resort. Each node first compacts its tables and its log, and then reports how much space it still
 //! needs. The leader only acts if the history is large enough to free enough space on itself and a majority, and
@@ -20,13 +20,15 @@ use engine::consensus::Handle;
 /// Interval between free space checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Number of consecutive checks that must find a shortage. In that time each node has compacted its log twice.
+/// Number of consecutive checks that must find too little disk space before history is deleted. In that time
+/// each node has compacted its log twice.
 const CONSECUTIVE_CHECKS_MIN: u32 = 5;
 
-/// Delay after the history was found to be too small, because measuring it reads all tables.
+/// Retry delay after the config history was found too small to free enough space, because measuring it reads
+/// all tables.
 const SMALL_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Reclaims space when needed, until its task is stopped.
+/// Deletes the oldest config history when disk space runs out, until its task is stopped.
 pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
     // A member's disk space report only counts if it was made at or after the log index `known_index`.
     let (mut looks, mut known_index) = (0, 1);
@@ -81,8 +83,8 @@ async fn remove_oldest_history(handle: &Handle, reader: &Arc<Reader>, bytes: u64
     }
 }
 
-/// The minimum size of rows to remove so that the leader and a majority have enough free space. `None` while that is
-/// unknown.
+/// The minimum size of config history rows to remove so that the leader and a majority have enough free
+/// space. `None` while that is unknown.
 fn excess_bytes(
     members: &[MemberState],
     leader: NodeId,
@@ -115,7 +117,7 @@ mod tests {
     use MemberDiskStatus::{Ample, Critical, Low, Unknown};
 
     #[test]
-    fn removed_size_covers_leader_and_cheapest_majority() {
+    fn reclaims_minimum_bytes_for_leader_and_majority() {
         let voters = Configuration {
             voters: [1, 2, 3].map(NodeId).into(),
             ..Configuration::default()

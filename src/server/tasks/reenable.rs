@@ -12,14 +12,14 @@ use domain::state::{Author, Command, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval between checks, which is also the maximum delay.
+/// Interval between checks for instances whose offline period has expired, which is also the maximum delay.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Timeout for applying a change. When it expires, the next check retries.
+/// Timeout for applying the command that brings instances online. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
-/// The author of these changes in the audit log.
+/// The user that the audit log shows when instances are brought online automatically.
 const AUTHOR: &str = "rnacos";
 
-/// Re-enables instances when they are due. Runs until its task is stopped.
+/// Re-enables instances whose offline period has expired. Runs until its task is stopped.
 pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, wall_clock: Arc<WallClock>) {
     let reading = FailureLog::new("reading offline instances");
     let writing = FailureLog::new("bringing instances back online");

@@ -1,5 +1,5 @@
-//! Removes expired history and audit rows. The leader does this with logged commands, so that every node removes the
-//! same rows, and in small batches, so that writes are not delayed.
+//! Removes expired history and audit rows. The leader does this with Raft commands, so that every node
+//! removes the same rows, and in small batches, so that writes are not delayed.
 //!
 //! Retention is deliberately slow, so that a wrong clock causes little data loss even on a single node. Its interval
 //! uses the monotonic clock. A trim requires a wall clock that has not jumped for a whole interval, and removes at most
@@ -23,16 +23,16 @@ const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Maximum interval between checks whether expired rows must be removed.
+/// Maximum interval between checks whether expired history and audit rows must be removed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timeout for applying a batch.
+/// Timeout for applying one batch of history or audit row deletions.
 const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
 const APPLIED_RETENTION_FILE: &str = "retention";
 
-/// The retention task of a node.
+/// The background task that deletes expired config history and audit log entries.
 pub(crate) struct RetentionTask {
     handle: Handle,
     reader: Arc<Reader>,
@@ -59,7 +59,7 @@ impl RetentionTask {
         }
     }
 
-    /// Trims expired rows until its task is stopped.
+    /// Deletes expired history and audit rows until its task is stopped.
     pub(crate) async fn run(self) {
         let failures = FailureLog::new("removing expired history and audit rows");
         let (mut last, mut is_setting_applied) = (clock::now(), false);
@@ -74,7 +74,8 @@ impl RetentionTask {
                     .record_result(self.apply_audit_retention(now_ms).await)
                     .is_some();
             }
-            // Followers count the intervals too. Otherwise each new leader would trim immediately.
+            // Followers also track the retention interval. Otherwise each new leader would delete rows
+            // immediately.
             if last.elapsed() < self.interval {
                 continue;
             }
@@ -86,7 +87,8 @@ impl RetentionTask {
         }
     }
 
-    /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the days that it no longer covers.
+    /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the audit entries outside the new retention
+    /// period.
     async fn apply_audit_retention(&self, now_ms: i64) -> anyhow::Result<()> {
         let (file, days) = (self.applied_file.clone(), self.audit_days);
         let before = run_blocking(move || read_retention_days(&file)).await??;

@@ -19,7 +19,7 @@ impl Body {
         Body { incoming, limits }
     }
 
-    /// The next chunk; `None` at the end.
+    /// Reads the next chunk of the body; `None` at the end.
     ///
     /// # Errors
     /// The connection was interrupted, or no data arrived for [`Limits::response`].

@@ -215,7 +215,7 @@ mod tests {
     use super::*;
     use crate::http::AddressRule;
 
-    /// Addresses that the rule of these tests rejects.
+    /// Addresses that the test's [`AddressRule`] rejects.
     const FORBIDDEN_ADDRESSES: [&str; 8] = [
         "127.0.0.1",
         "0.0.0.0",

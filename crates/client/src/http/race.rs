@@ -1,4 +1,5 @@
-//! Races staggered attempts, so that an unresponsive one causes only a short delay (RFC 8305, section 5).
+//! Races staggered connection attempts, so that an unresponsive one causes only a short delay (RFC 8305,
+//! section 5).
 
 use std::time::Duration;
 

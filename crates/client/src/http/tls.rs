@@ -45,8 +45,8 @@ impl TlsFiles {
     }
 }
 
-/// Settings for TLS connections. The files are read once, so long-running work is not affected by later changes to
-/// them.
+/// Settings for TLS connections. The PEM files are read once, so long-running work is not affected by later
+/// changes to them.
 #[derive(Clone)]
 pub struct Tls {
     files: TlsFiles,
@@ -61,7 +61,7 @@ impl std::fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// Reads the files.
+    /// Builds the TLS settings from the certificate and key files.
     ///
     /// # Errors
     /// There are no valid CA certificates, or the client certificate or key is invalid.
@@ -91,7 +91,7 @@ impl Tls {
         })
     }
 
-    /// The rustls configuration, for connections that use other protocols.
+    /// The rustls configuration, for connections that use a protocol other than HTTP.
     pub fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(self.connector.config())
     }
@@ -100,14 +100,15 @@ impl Tls {
     /// match the address, regardless of the name that the library passes.
     pub fn config_for_ip(&self, address: IpAddr) -> Arc<ClientConfig> {
         let mut config = ClientConfig::clone(self.connector.config());
-        // Sessions would be cached under the name that the library passes.
+        // TLS sessions would be cached under the server name that the library passes, not under the IP
+        // address.
         config.resumption = Resumption::disabled();
         let trust = self.trust.with_required_name(address.into());
         config.dangerous().set_certificate_verifier(Arc::new(trust));
         Arc::new(config)
     }
 
-    /// The same settings, negotiating HTTP/2.
+    /// Returns a copy of the TLS settings that negotiates HTTP/2.
     #[cfg(feature = "grpc")]
     pub(super) fn for_http2(&self) -> Tls {
         let mut config = ClientConfig::clone(self.connector.config());

@@ -15,7 +15,7 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::SubjectAltName;
 
-/// The trusted certificates.
+/// Verifies server certificates against a set of trusted certificates.
 #[derive(Clone, Debug)]
 pub(super) struct TrustVerifier {
     ca_verifier: Arc<WebPkiServerVerifier>,

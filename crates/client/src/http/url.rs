@@ -12,13 +12,13 @@ use super::{HttpError, Result};
 pub struct Url {
     /// Whether the server is reached over TLS.
     pub is_tls: bool,
-    /// Name or address; IPv6 addresses without brackets.
+    /// Host name or IP address; IPv6 addresses without brackets.
     pub host: String,
     /// TCP port of the server.
     pub port: u16,
     /// Path prefix of the server, without a trailing slash.
     pub prefix: String,
-    /// Credentials before the `@`. The client automatically sends only those of a proxy.
+    /// Credentials before the `@`. The client sends them automatically only if the URL is a proxy URL.
     pub credentials: Option<UrlCredentials>,
 }
 
@@ -68,7 +68,7 @@ impl Url {
         Url::parse_with_port(text, 80)
     }
 
-    /// As [`Url::parse`], with another default port for `http`.
+    /// Like [`Url::parse`], with a custom default port for `http`.
     pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
         // Error messages must not contain the password.
         let wrong = || HttpError::InvalidUrl(domain::model::without_credentials(text));
@@ -128,7 +128,7 @@ impl Url {
     }
 }
 
-/// Splits the zone off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
+/// Splits the IPv6 zone ID off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
 fn split_zone(text: &str) -> (String, &str) {
     let server = text.split(['/', '?', '#']).next().unwrap_or_default();
     let host = server.rfind('@').map_or(0, |at| at + 1);

@@ -28,7 +28,7 @@ impl ServerReader<'_> {
             0 => Ok(()),
             count => {
                 let what = format!("gray versions in {id} without a stable version ({count})");
-                self.emit(SkippedItem::skip_event(what, "not listed by the source's API"))
+                self.emit(SkippedItem::skip_event(what, "these gray versions are not listed by the source's API"))
                     .await
             }
         }
@@ -106,7 +106,8 @@ impl ServerReader<'_> {
         }
     }
 
-    /// Returns a config in the requested form, and whether the server decrypts it for operators.
+    /// Reads a config as ciphertext or, if requested, as plaintext. Also returns whether the server's admin
+    /// API decrypts it.
     async fn read_stored_config(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
         let mut attempt = 1;
         loop {

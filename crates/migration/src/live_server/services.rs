@@ -79,7 +79,7 @@ impl ServerReader<'_> {
     }
 }
 
-/// Notice topics for Nacos features that the service uses and rnacos may not provide.
+/// Migration warnings for Nacos features that the service uses and rnacos may not provide.
 fn notice_topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
     let mut topics = BTreeSet::new();
     for instance in persistent {

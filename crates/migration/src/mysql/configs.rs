@@ -1,4 +1,4 @@
-//! Configs with their history.
+//! Reads configs and their history from a Nacos MySQL database.
 //!
 //! Nacos indexes the history only by Data ID. With Spring Cloud, thousands of configs in different groups share a Data
 //! ID, and a query for some of them would scan the changes of all. The names of all changes are therefore read once,
@@ -15,16 +15,16 @@ use crate::item::{Config, HISTORY_BYTES_MAX, Item, Name, PastChange, SkippedItem
 use crate::notice::Topic;
 use crate::source::Result;
 
-/// How far in the future a change may be without producing a notice, in milliseconds. Clocks differ, and Nacos keeps
-/// running during the import.
+/// How far in the future a history timestamp may be without causing a time zone warning, in milliseconds.
+/// Clocks differ, and Nacos keeps running during the import.
 const CLOCK_SKEW_MS: i64 = 10 * 60_000;
 /// Maximum number of configs that are read at a time.
 const CONFIGS_PER_QUERY: usize = 500;
 /// Total content size at which a read batch is full, in bytes.
 const BYTES_PER_QUERY: usize = 16 << 20;
-/// Maximum number of changes in a query.
+/// Maximum number of history rows read with one query.
 const CHANGES_PER_QUERY: usize = 5_000;
-/// Maximum number of changes of a config that are read.
+/// Maximum number of history rows read per config.
 const CHANGES_MAX: usize = 1_000;
 
 const CONFIG_LIST_QUERY: &str =
@@ -34,18 +34,18 @@ const CONFIG_LIST_QUERY: &str =
 const HISTORY_LIST_QUERY: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
      WHERE IFNULL(src_user, '') <> 'nacos_namespace_migrate' ORDER BY nid DESC";
 
-/// Row IDs of a config and its changes.
+/// Row IDs of a config and of its history rows.
 #[derive(Clone, Debug, Default)]
 struct ConfigRows {
     id: u64,
-    /// Size of the content.
+    /// Size of the config's content, in bytes.
     bytes: usize,
     /// Whether the row's namespace is `public`. Nacos 3 stores configs of the default namespace twice, also under an
     /// empty ID.
     is_public: bool,
-    /// IDs of the changes, newest first.
+    /// IDs of the config's history rows, newest first.
     changes: Vec<u64>,
-    /// Number of older changes that are not imported.
+    /// Number of older history rows that are not imported.
     dropped: usize,
 }
 
@@ -174,7 +174,7 @@ impl DatabaseReader<'_> {
             .map_err(|error| mysql_error(&error))
     }
 
-    /// The content sizes of all changes, by ID.
+    /// The content sizes of the history rows, by row ID.
     async fn read_change_sizes(
         &mut self,
         places: &BTreeMap<Name, ConfigRows>,
@@ -198,7 +198,7 @@ impl DatabaseReader<'_> {
         Ok(sizes)
     }
 
-    /// Emits the pending configs with the selected changes.
+    /// Emits the pending configs with their selected history rows.
     async fn emit_with_history(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
         let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
         // Sorting by ID puts the oldest change first.
@@ -243,7 +243,8 @@ impl DatabaseReader<'_> {
 }
 
 impl ConfigRows {
-    /// Drops the oldest changes that exceed the limits of a config. Returns the size of the remaining ones.
+    /// Drops the oldest history rows that exceed the per-config limits. Returns the size of the remaining
+    /// ones.
     fn keep_newest_changes(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
         let mut kept_bytes = 0;
         let fits = self.changes.iter().take_while(|id| {

@@ -1,4 +1,4 @@
-//! Rows of Nacos' tables.
+//! Parses rows of the Nacos database tables.
 
 use mysql_async::Row;
 
@@ -11,7 +11,7 @@ pub(super) fn string_column(row: &Row, column: &str) -> String {
     value.and_then(Result::ok).flatten().unwrap_or_default()
 }
 
-/// The content of a config.
+/// Reads the `content` column of a config row.
 pub(super) fn config_content(row: &Row) -> Result<String, String> {
     match row.get_opt("content") {
         Some(Ok(content)) => Ok(content),
@@ -34,7 +34,7 @@ pub(super) fn is_enabled(row: &Row) -> bool {
     )
 }
 
-/// The attributes except the tags, which have their own table.
+/// Reads a config's attributes, except the tags, which have their own table.
 pub(super) fn config_attributes(row: &Row) -> Attributes {
     Attributes {
         kind: string_column(row, "type"),
@@ -48,7 +48,7 @@ pub(super) fn config_attributes(row: &Row) -> Attributes {
     }
 }
 
-/// A change to the stable version; `None` if it concerns a gray version or is not UTF-8.
+/// Parses a config history row; `None` if it concerns a gray version or is not UTF-8.
 pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
     let operation = match string_column(row, "op_type").trim() {
         "I" => Operation::Insert,

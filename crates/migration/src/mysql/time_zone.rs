@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::TimeZone;
 
-/// A named zone or a fixed offset.
+/// A named time zone or a fixed UTC offset.
 #[derive(Clone, Debug)]
 pub struct Zone(TimeZone);
 

@@ -17,7 +17,8 @@ const ADMINISTRATOR: &str = "ROLE_ADMIN";
 pub(super) struct Accounts {
     pub(super) users: Vec<User>,
     pub(super) namespaces: Vec<String>,
-    /// Whether the source omits which namespaces a user may access. Some users may be meant to access only a few.
+    /// Whether the imported file omits which namespaces a user may access, so access to all must not be
+    /// assumed.
     pub(super) scopes_missing: bool,
 }
 

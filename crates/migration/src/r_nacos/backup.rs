@@ -1,17 +1,17 @@
-//! The r-nacos route that returns a transfer file to callers with its `RNACOS_BACKUP_TOKEN`.
+//! The r-nacos route that returns an export file to callers with its `RNACOS_BACKUP_TOKEN`.
 
 use std::io::{self, Write};
 
 use client::http::Route;
 use client::{ClientError, Credentials, Transport};
 
-/// The route's path, alongside the Nacos routes.
+/// Path of the r-nacos backup route.
 const BACKUP_ROUTE_PATH: &str = "/backup";
 
 /// Number of bytes that are written at a time.
 const WRITE_CHUNK_BYTES: usize = 1 << 20;
 
-/// Writes a transfer file of at most `bytes_max` bytes to `out`, and returns it.
+/// Downloads an r-nacos export file of at most `bytes_max` bytes to `out`, and returns `out`.
 ///
 /// # Errors
 /// The server rejects the request or does not respond, or the file cannot be written.

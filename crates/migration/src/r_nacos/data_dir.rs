@@ -11,7 +11,7 @@ use super::records::RecordConverter;
 use super::replay::ReplayState;
 use crate::source::{ItemCallback, Result, SourceError};
 
-/// Size of the header of a log file.
+/// Size of the header of an r-nacos Raft log file.
 const LOG_HEAD_BYTES: u64 = 4_096;
 /// Size of the header of the `index` file.
 const INDEX_HEAD_BYTES: u64 = 8;

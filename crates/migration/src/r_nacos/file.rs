@@ -11,7 +11,8 @@ use crate::source::{ItemCallback, Result, SourceError};
 /// The first bytes of an SQLite file.
 const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 
-/// Reads a transfer file, an SQLite file created by `data-to-sqlite`, or an archive of a data directory.
+/// Reads an r-nacos export file, an SQLite file created by `data-to-sqlite`, or an archive of a data
+/// directory.
 ///
 /// # Errors
 /// The file has another format or is corrupt.
@@ -28,8 +29,8 @@ pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
         return super::sqlite::read_sqlite(path, each);
         #[cfg(not(feature = "sqlite"))]
         return unreadable(
-            "this is an SQLite file, but this binary was built without SQLite support; build with `--features \
-             sqlite`, or import a transfer file",
+            "this is an SQLite file, but this binary was built without SQLite support; build with \
+             `--features sqlite`, or import an r-nacos export file",
         );
     }
     if tarball::is_tarball(head) {
@@ -38,5 +39,5 @@ pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     if head.starts_with(b"PK") {
         return unreadable("this is a zip file; import it with `rnacos import zip`");
     }
-    unreadable("not an r-nacos transfer file, SQLite file or data directory archive")
+    unreadable("not an r-nacos export file, SQLite file or data directory archive")
 }

@@ -30,7 +30,7 @@ impl Grants {
             .any(|role| role.user == user && role.role != ADMINISTRATOR)
     }
 
-    /// The r-nacos role, the flags, and the IDs of the namespaces that the user may access.
+    /// The r-nacos role, the namespace access flags, and the IDs of the namespaces that the user may access.
     pub(super) fn r_nacos_access_for_user(
         &self,
         user: &str,
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_user_gains_permissions() {
+    fn role_mapping_never_widens_permissions() {
         let of = |permissions: &[(&str, &str)]| {
             let role = "team".to_owned();
             let permissions = permissions.iter().map(|(resource, action)| Permission {

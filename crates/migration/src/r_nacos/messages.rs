@@ -8,7 +8,7 @@ use prost::Message;
 /// Maximum size of a message: a config with its hundred latest versions.
 const MESSAGE_BYTES_MAX: u64 = 1 << 30;
 
-/// Header of a transfer file.
+/// Header of an r-nacos export file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct TransferHeader {
     #[prost(uint64, tag = "2")]
@@ -29,7 +29,7 @@ pub(super) struct TableName {
     pub(super) name: String,
 }
 
-/// A record of a transfer file.
+/// A record of an r-nacos export file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct TransferRecord {
     #[prost(string, tag = "1")]
@@ -42,14 +42,14 @@ pub(super) struct TransferRecord {
     pub(super) value: Vec<u8>,
 }
 
-/// Header of a snapshot.
+/// Header of an r-nacos snapshot file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct SnapshotHeader {
     #[prost(uint64, tag = "1")]
     pub(super) last_index: u64,
 }
 
-/// A record of a snapshot.
+/// A record of an r-nacos snapshot file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct SnapshotRecord {
     #[prost(string, tag = "1")]
@@ -60,7 +60,7 @@ pub(super) struct SnapshotRecord {
     pub(super) value: Vec<u8>,
 }
 
-/// An entry of the log. Its value is JSON.
+/// An entry of the r-nacos Raft log. Its value is JSON.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct LogRecord {
     #[prost(uint64, tag = "1")]
@@ -143,7 +143,7 @@ pub(super) struct User {
     pub(super) modified_s: u32,
     #[prost(bool, tag = "6")]
     pub(super) is_enabled: bool,
-    /// `0` for managers, `1` for developers, `2` for visitors.
+    /// Role codes: `0` for managers, `1` for developers, `2` for visitors.
     #[prost(string, repeated, tag = "7")]
     pub(super) roles: Vec<String>,
     #[prost(string, optional, tag = "9")]
@@ -162,7 +162,7 @@ pub(super) struct User {
 
 /// The namespace allow and deny lists are in effect.
 pub(super) const NAMESPACE_LISTS_ENABLED: u32 = 1;
-/// All namespaces are allowed, regardless of the list.
+/// All namespaces are allowed, regardless of the user's allow list.
 pub(super) const ALL_NAMESPACES_ALLOWED: u32 = 2;
 /// All namespaces are denied.
 pub(super) const ALL_NAMESPACES_DENIED: u32 = 4;
@@ -228,13 +228,13 @@ fn read_frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
         return Ok(None);
     }
     if length > MESSAGE_BYTES_MAX {
-        return Err(broken("a message exceeds the maximum size"));
+        return Err(broken("a protobuf message exceeds the maximum size"));
     }
     let mut message = Vec::new();
     file.take(length).read_to_end(&mut message)?;
     if message.len() as u64 == length {
         Ok(Some(message))
     } else {
-        Err(broken("unexpected end of file in a message"))
+        Err(broken("unexpected end of file in a protobuf message"))
     }
 }

@@ -1,4 +1,4 @@
-//! Converts r-nacos records into items.
+//! Converts r-nacos records into importable items.
 
 use prost::Message;
 
@@ -12,18 +12,18 @@ use domain::model::address;
 /// Tables that are internal to r-nacos: counters, sessions and caches.
 const INTERNAL_TABLES: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
 
-/// ID of the marker namespace with which r-nacos records that it has read older data.
+/// ID of the marker namespace with which r-nacos records that it has migrated the data of an older version.
 const ALREADY_SYNCED_NAMESPACE_ID: &str = "__already_sync";
 
 /// Separates the parts of a config's key.
 const SEPARATOR: char = '\u{2}';
 
-/// Converts records into items.
+/// Converts r-nacos records into importable configs, namespaces, users and instances.
 #[derive(Debug, Default)]
 pub struct RecordConverter {
     accounts: Accounts,
     mcp: usize,
-    /// Tables that this version does not know, in the order in which they appear.
+    /// r-nacos tables that this rnacos version does not know, in the order in which they appear.
     unknown: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ impl RecordConverter {
     /// Converts a record and passes its items to `each`.
     ///
     /// # Errors
-    /// The record cannot be decoded, or `each` stops the read.
+    /// The record cannot be decoded, or the callback `each` returns an error.
     pub fn convert_record(
         &mut self,
         table: &str,
@@ -77,7 +77,7 @@ impl RecordConverter {
     /// Emits the items that depend on several records: users with their roles and permissions.
     ///
     /// # Errors
-    /// `each` stops the read.
+    /// The callback `each` returns an error.
     pub fn finish(self, each: ItemCallback<'_>) -> Result<()> {
         self.accounts.finish(each)?;
         if self.mcp > 0 {
@@ -90,7 +90,7 @@ impl RecordConverter {
         for table in self.unknown {
             each(SkippedItem::skip_event(
                 format!("table {table}"),
-                "not supported by this version of rnacos",
+                "this table is not supported by this version of rnacos",
             ))?;
         }
         Ok(())
@@ -147,8 +147,8 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
     }))))
 }
 
-/// Converts versions into changes. r-nacos stores versions, each with its author. Nacos and rnacos store changes, which
-/// pair the author of an update with the previous content.
+/// Converts config versions into history entries. r-nacos stores versions, each with its author. Nacos and
+/// rnacos store changes, which pair the author of an update with the previous content.
 fn versions_to_changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
@@ -200,7 +200,8 @@ fn convert_instance(row: Instance) -> SourceEvent {
     }))
 }
 
-/// Converts via the shortest decimal representation, so that 0.1 does not become 0.10000000149011612.
+/// Converts a weight to `f64` via the shortest decimal representation, so that 0.1 does not become
+/// 0.10000000149011612.
 fn weight_to_f64(weight: f32) -> f64 {
     let weight = weight.to_string().parse().ok();
     weight.filter(|weight: &f64| weight.is_finite()).unwrap_or(1.0)

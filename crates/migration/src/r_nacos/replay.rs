@@ -14,7 +14,7 @@ const CONFIG_TABLE: &str = "T_CONFIG";
 const NAMESPACE_TABLE: &str = "T_NAMESPACE";
 const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
-/// The records at a given log position.
+/// The contents of the r-nacos tables while its Raft log is replayed.
 #[derive(Debug, Default)]
 pub(super) struct ReplayState {
     /// Records, keyed by table and key.

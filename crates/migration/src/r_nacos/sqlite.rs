@@ -1,7 +1,7 @@
-//! The SQLite file that the r-nacos command `data-to-sqlite` creates from a transfer file.
+//! The SQLite file that the r-nacos command `data-to-sqlite` creates from an export file.
 //!
-//! Its rows are converted back into transfer file records. It contains neither instances nor the namespaces that a user
-//! may access.
+//! Its rows are converted back into export file records. It contains neither instances nor the namespaces
+//! that a user may access.
 
 use std::path::Path;
 
@@ -61,14 +61,14 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     if users == 0 {
         each(SkippedItem::failure_event(
             "users",
-            "the file contains no users, so it is incomplete: r-nacos `data-to-sqlite` drops everything after a \
-             config that reaches 2 MiB including its history. Configs may also be missing; import the transfer file \
-             instead",
+            "the file contains no users, so it is incomplete: r-nacos `data-to-sqlite` drops everything \
+             after a config that reaches 2 MiB including its history. Configs may also be missing; import \
+             the r-nacos export file instead",
         ))?;
     }
     each(SkippedItem::skip_event(
         "persistent instances",
-        "not included in SQLite files; use a transfer file",
+        "this data is not included in SQLite files; import a file exported from the r-nacos console",
     ))?;
     records.finish(each)
 }

@@ -1,4 +1,5 @@
-//! The r-nacos transfer file, which its console exports and imports and its backup route returns.
+//! Reads the r-nacos export file ("transfer file" in r-nacos), which its console and its backup route
+//! produce.
 
 use std::collections::HashMap;
 use std::io::BufRead;
@@ -12,24 +13,24 @@ use crate::source::{ItemCallback, Result, SourceError};
 /// Magic bytes at the start of the file.
 pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 
-/// Reads a transfer file.
+/// Reads an r-nacos export file.
 ///
 /// # Errors
 /// The file has a different format or is corrupt.
 pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<()> {
     let broken = |reason: &dyn std::fmt::Display| {
-        SourceError::Unreadable(format!("the transfer file is corrupted: {reason}"))
+        SourceError::Unreadable(format!("the r-nacos export file is corrupted: {reason}"))
     };
     let mut magic = [0; MAGIC.len()];
     let started = file.read_exact(&mut magic);
     if started.is_err() || magic != *MAGIC {
-        let reason = "not an r-nacos transfer file";
+        let reason = "not an r-nacos export file";
         return Err(SourceError::Unreadable(reason.to_owned()));
     }
     let mut messages = read_frames(file).map(|message| message.map_err(|error| broken(&error)));
     let header = messages
         .next()
-        .ok_or_else(|| broken(&"the header is missing"))??;
+        .ok_or_else(|| broken(&"the file header is missing"))??;
     let header = TransferHeader::decode(&*header).map_err(|error| broken(&error))?;
     let tables: HashMap<_, _> = header
         .tables

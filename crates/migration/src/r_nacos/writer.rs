@@ -1,4 +1,4 @@
-//! Writes a transfer file, which the console of r-nacos imports.
+//! Writes an r-nacos export file, which the console of r-nacos imports.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
@@ -13,34 +13,34 @@ use super::transfer::MAGIC;
 use crate::item::{self, Item, Operation, SkippedItem, default_as_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 
-/// The tables of the file. Records refer to them by their 1-based index in this array.
+/// The tables of an r-nacos export file. Records refer to them by their 1-based index in this array.
 const TABLES: [&str; 4] = [CONFIG_TABLE, NAMESPACE_TABLE, USER_TABLE, INSTANCE_TABLE];
 const CONFIG_TABLE: &str = "T_CONFIG";
 const NAMESPACE_TABLE: &str = "T_NAMESPACE";
 const USER_TABLE: &str = "T_USER";
 const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
-/// Kind of a user-created namespace.
+/// The r-nacos type code of a user-created namespace.
 const USER_CREATED_KIND: &str = "2";
 
 /// The reason reported when an empty namespace is skipped.
 const EMPTY_NAMESPACE_REASON: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
      r-nacos";
 
-/// The result of writing an item.
+/// The result of writing an item to an r-nacos export file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ItemWriteResult {
-    /// The item was written, without these attributes.
+    /// The item was written, except for the listed attributes, which r-nacos cannot store.
     WrittenWithout(Vec<&'static str>),
     /// The item was skipped because r-nacos cannot store it.
     Skipped(SkippedItem),
 }
 
-/// A transfer file that is being written.
+/// Writes an r-nacos export file.
 pub struct TransferWriter<W> {
     out: W,
     now_ms: u64,
-    /// Number of versions written so far, which is also the ID of the newest one.
+    /// Number of config versions written so far, which is also the ID of the newest one.
     versions: u64,
     /// Service and address of each instance written so far.
     addresses: BTreeSet<(item::Name, String, u16)>,
@@ -52,7 +52,7 @@ pub struct TransferWriter<W> {
 }
 
 impl<W: Write> TransferWriter<W> {
-    /// Starts a file. `now_ms` is Unix time in milliseconds.
+    /// Starts an r-nacos export file. `now_ms` is Unix time in milliseconds.
     ///
     /// # Errors
     /// The file cannot be written.
@@ -262,13 +262,13 @@ fn config_versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
         }
     };
     for (index, change) in config.history.iter().enumerate() {
-        // The content that an update published is stored in the next change.
+        // The content that an update published is stored in the next history entry.
         let published = match (change.operation, config.history.get(index + 1)) {
             (Operation::Insert, _) => &change.content,
             (Operation::Delete, _) => continue,
             (Operation::Update, None) => &config.content,
-            // The next change has the content even if it is an insert, because an import republishes the
-            // newest version.
+            // The next history entry has the content even if it is an insert, because an import republishes
+            // the newest version.
             (Operation::Update, Some(next)) => &next.content,
         };
         add(published, change.at_ms, &change.user);

@@ -35,7 +35,8 @@ use engine::error::Error;
 /// (nacos-protocol.md, "Pushes").
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The response borrows from the changed configs, which live only as long as the handler.
+/// The handler entry for listen requests. Its response borrows from the changed configs, which live only as
+/// long as the handler.
 pub(super) const ROWS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigBatchListenRequest::TYPE,
     run: listen,

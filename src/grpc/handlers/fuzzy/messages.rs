@@ -17,16 +17,16 @@ pub(super) trait FuzzyMessages: Watchable {
     /// The resource kind used in permission checks.
     const KIND: Kind;
 
-    /// Error message for too many matches.
+    /// Error message for a fuzzy watch pattern with too many matches.
     const TOO_MANY_MATCHES: &'static str;
 
     type ChangeNotice<'a>: Message;
     type Sync<'a>: Message;
 
-    /// The message for a name that was added or removed.
+    /// Builds the notification that a matching config or service was added or removed.
     fn change_message<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a>;
 
-    /// The message for one batch of a sync, or for its end.
+    /// Builds the message for one batch of a fuzzy watch sync, or for the end of the sync.
     fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a>;
 }
 
@@ -101,7 +101,7 @@ impl FuzzyMessages for ServiceKey {
     }
 }
 
-/// The contents of a sync message, common to configs and services.
+/// The contents of a fuzzy watch sync message, common to configs and services.
 #[derive(Default)]
 struct SyncBatch<'a> {
     kind: &'static str,
@@ -126,7 +126,7 @@ impl SyncBatch<'_> {
                 },
                 pattern,
                 contexts,
-                // A sync has at most 1,500 names.
+                // A fuzzy watch sync has at most 1,500 names.
                 total: i32::try_from(*total).unwrap_or(i32::MAX),
                 current: i32::try_from(*current).unwrap_or(i32::MAX),
             },

@@ -31,7 +31,8 @@ pub(in crate::grpc::handlers) struct NamingClientState {
     clients: Arc<Clients>,
     /// The address that the client reports.
     ip: Box<str>,
-    /// The proxy and its address, if the connection comes from a configured proxy.
+    /// The tracker of proxied clients and the proxy's address, if the connection comes from a configured
+    /// proxy.
     proxy: Option<(Arc<ProxiedClients>, IpAddr)>,
     /// Dropping this ends the task that serves the client.
     _alive: oneshot::Sender<Infallible>,

@@ -64,7 +64,7 @@ trait ServiceRequest {
     fn service_json(&self, call: &Call) -> impl Future<Output = Result<SharedJson, Failure>> + Send;
 }
 
-/// Builds the response with the service inserted.
+/// Builds a query or subscribe response that contains the service's pre-rendered JSON.
 async fn build_service_response<R: ServiceRequest>(call: &Call, request: &R) -> EncodedResponse {
     let id = request.id();
     let failure = match request.service_json(call).await {

@@ -1,4 +1,4 @@
-//! Tests with a scripted client.
+//! Tests of the socket adapter: long request lines and connection timeouts.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 

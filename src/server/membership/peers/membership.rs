@@ -17,8 +17,8 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// unresponsive member as active (an election timeout, 0.5 s).
 const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
 
-/// Timeout for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be
-/// requested again.
+/// Timeout for transferring leadership. The Raft core gives up after an election timeout (0.5 s), and the
+/// transfer can be requested again.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl PeerHandler {
@@ -42,9 +42,9 @@ impl PeerHandler {
             return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
-            // The member may have been added by a change that is not committed yet. A node that gets a success response
-            // does not retry, so the change is proposed anyway: the core returns the pending change, and its commit is
-            // awaited.
+            // The member may have been added by a change that is not committed yet. A node that gets a
+            // success response does not retry, so the change is proposed anyway: the Raft core returns the
+            // pending change, and its commit is awaited.
             Some(known) if *known == member => Change::Add(member),
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
             Some(_) => {
@@ -142,7 +142,7 @@ impl PeerHandler {
     }
 }
 
-/// Reasons why a node may not join.
+/// Checks that can reject a node's request to join the cluster.
 impl AttachedRaftCore {
     /// A joining node gets all password hashes and the secret that signs tokens. A standalone node that has
     /// such secrets but no cluster token therefore rejects joins.
@@ -204,7 +204,7 @@ fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
     let (well, silent): (Vec<NodeId>, Vec<NodeId>) = staying.copied().partition(|voter| is_well(*voter));
     let majority = (well.len() + silent.len()) / 2 + 1;
     if well.len() >= majority || silent.is_empty() {
-        // If there are no other voters, the core rejects the change with its own reason.
+        // If there are no other voters, the Raft core rejects the change with its own reason.
         return None;
     }
     let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
@@ -227,27 +227,29 @@ fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
         ),
         _ => CallReply::rejection(
             CallRejectionReason::Core(rejection),
-            format!("{rejection}{}", rejection_advice(rejection)),
+            match rejection_advice(rejection) {
+                Some(advice) => format!("{rejection}: {advice}"),
+                None => rejection.to_string(),
+            },
         ),
     }
 }
 
-/// Advice for the operator after a permanent rejection.
-fn rejection_advice(rejection: Refusal) -> &'static str {
-    match rejection {
-        Refusal::LastVoter => ": to shut down the cluster, stop the node",
+/// Advice for the operator after the Raft core has permanently rejected a membership change or leadership
+/// transfer.
+fn rejection_advice(rejection: Refusal) -> Option<&'static str> {
+    Some(match rejection {
+        Refusal::LastVoter => "to shut down the cluster, stop the node",
         Refusal::CannotLead(_) => {
-            " (no other voter responds, or it is a learner, may have lost data, is low on disk space or is far \
-             behind): see `rnacos cluster status`"
+            "no other voter responds, or the target node is a learner, may have lost data, is low on disk \
+             space or is far behind; see `rnacos cluster status`"
         }
-        Refusal::UnknownMember(_) => ": see `rnacos cluster status`",
-        Refusal::AddressTaken(_) => {
-            ": give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node"
-        }
-        Refusal::LowOnSpace => ": free up space on the data volumes",
-        Refusal::TooLarge => ": a cluster can have at most 64 members, and an address at most 512 bytes",
-        _ => "",
-    }
+        Refusal::UnknownMember(_) => "see `rnacos cluster status`",
+        Refusal::AddressTaken(_) => "give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node",
+        Refusal::LowOnSpace => "free up space on the data volumes",
+        Refusal::TooLarge => "a cluster can have at most 64 members, and an address at most 512 bytes",
+        _ => return None,
+    })
 }
 
 fn not_leader_reply(status: &NodeStatus) -> CallReply {

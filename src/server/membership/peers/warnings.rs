@@ -29,7 +29,7 @@ pub(crate) struct PeerWarnings {
 #[derive(Debug)]
 struct Warning {
     message: String,
-    /// Time of the latest occurrence.
+    /// Time at which the warning was last raised.
     seen: Instant,
     /// The warning ends when the node has connected with a higher boot number (the count of process starts) than this
     /// one.
